@@ -35,7 +35,7 @@ from zarathustra.telemetry.activity import show_activity
 if TYPE_CHECKING:
     from zarathustra.converters.edits.fitted_table import FittedTable
 
-OVERRIDE: Final = "To go on all the same, pass --force, or `force=True` in Python"
+OVERRIDE: Final = "To go on all the same, pass `force=True` (--force)"
 CHOICE_ROWS: Final = 2048
 FEWER_TREES: Final = "Use fewer or shallower trees (n_estimators, max_depth, num_leaves)"
 SMALLER: Final = "Use a smaller model, such as one with fewer or narrower layers"
@@ -167,7 +167,8 @@ def _convert_and_verify(model: Any, project: _Project, notes: list[str]) -> tupl
     elif project.wanted == "inferred" and predictions[0].is_classifier:
         notes.append(
             "this project's evaluator gets logits, so the model's final sigmoid or softmax is undone. Read "
-            "evaluator.py, and check the score with `submission dry-run` before you submit"
+            "evaluator.py, and check the score with `submission dry-run` (`project.dry_run(…)` in Python) before you "
+            "submit"
         )
     return adapted, content
 

@@ -13,8 +13,8 @@ from zarathustra.formats.preprocessing.sentences import parse_tokenizer
 
 MAX_SPARE_ROWS: Final = 256  # embedding tables are often padded to a round size
 ADVICE: Final = (
-    "Choose a model with the tokenizer in the project's tokenizer.json, or give yours embeddings for those tokens, as "
-    "the train.py from `project pull` does"
+    "Choose a model with the tokenizer in the project's tokenizer.json, or give yours embeddings for those tokens, "
+    "as the project's train.py does"
 )
 
 

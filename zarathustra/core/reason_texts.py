@@ -41,7 +41,8 @@ EXPLANATIONS: Final[Mapping[str, str]] = {
         "Parameters, FLOPs, activations or total work exceed the limit, or a Python evaluator needs more calls or "
         "samples for this entry than its CALLS and SAMPLES allow."
     ),
-    "relayer_failed": "The relayer is down or busy. Try again later. An entrant who has ETH can submit with --pay.",
+    "relayer_failed": "The relayer is down or busy. Try again later. An entrant who has ETH can submit with "
+    "`free=False` (--pay).",
     "relayer_declined": (
         "The relayer has reached a limit, or does not serve this competition. You do not need it: send ETH to your "
         "account, and pay for the entry yourself."
@@ -70,8 +71,10 @@ EXPLANATIONS: Final[Mapping[str, str]] = {
     "unless `CUDA` is set.",
     "too_large": "The project's engine is `float32-large` or `exact-large`, which this evaluator service has not "
     "enabled. The operator abstains unless `LARGE` is set.",
-    "sandbox_unavailable": "The sandbox needs Linux, and operators also need Landlock: see the evaluator service's "
-    "README. On other systems, `project check` and `submission dry-run` can do without it, with --trust-owner.",
+    "sandbox_unavailable": (
+        "The sandbox needs Linux, and operators also need Landlock: see the evaluator service's README. On other "
+        "systems, a check and a dry run can do without it, with `trust_owner=True` (--trust-owner)."
+    ),
     "unparsable": "The record does not match its topic's schema.",
     "unknown_type": "The record's `type` header is not a message type of its topic.",
     "earlier_record_waits": "An earlier record with the same key has to be retried first.",

@@ -62,18 +62,20 @@ def count_hidden_rows(
     if hidden < min_rows:
         needed = -(-100 * min_rows // rows) / 100
         raise _bad_data_error(
-            f"a test set needs {min_rows} of the {rows:,} rows: add rows, or use --holdout {needed:g}{advice}"
+            f"a test set needs {min_rows} of the {rows:,} rows: add rows, or set `holdout` (--holdout) to "
+            f"{needed:g}{advice}"
         )
     if rows - hidden < spare:
         raise _bad_data_error(
-            f"--holdout {share:g} leaves {rows - hidden:,} rows for training, which needs at least {spare}"
+            f"a `holdout` (--holdout) of {share:g} leaves {rows - hidden:,} rows for training, which needs at least "
+            f"{spare}"
         )
     return hidden
 
 
 def suggest_class(rows: int, min_rows: int) -> str:
     """Return a sentence for the end of an error about too few rows, if a class could hide enough of them."""
-    advice = f". A class (--invited without --prize) needs only {MIN_CLASS_ROWS} hidden rows"
+    advice = f". A class, with `invited=True` (--invited) and no prize, needs only {MIN_CLASS_ROWS} hidden rows"
     return advice if rows >= MIN_CLASS_ROWS and min_rows > MIN_CLASS_ROWS else ""
 
 
@@ -113,9 +115,9 @@ def split_by_group(
     chosen = eligible[: max(np.searchsorted(totals, count, side="right"), np.searchsorted(totals, min_rows) + 1)]
     if len(chosen) < min_groups or sizes[chosen].sum() < min_rows:
         raise _bad_data_error(
-            f"--group: the test set needs at least {min_groups} groups of at most {largest:,} rows, and {min_rows} "
-            f"rows in all. The data has {len(sizes):,} groups of up to {sizes.max():,} rows, and only {len(chosen):,} "
-            "can be hidden. Raise --holdout, or group by a finer column"
+            f"`group` (--group): the test set needs at least {min_groups} groups of at most {largest:,} rows, and "
+            f"{min_rows} rows in all. The data has {len(sizes):,} groups of up to {sizes.max():,} rows, and only "
+            f"{len(chosen):,} can be hidden. Raise `holdout` (--holdout), or group by a finer column"
         )
     adjacent = np.argsort(np.argsort(order)[numbers], kind="stable")
     is_hidden = np.isin(numbers[adjacent], chosen)
@@ -140,8 +142,8 @@ def split_by_time(rows: Rows, times: Array, count: int, *, most: int, min_rows: 
     allowed = counts[(counts >= min_rows) & (counts <= most) & ((counts < len(rows)) | (counts == count))]
     if not len(allowed):
         raise _bad_data_error(
-            f"--time: rows with the same time must stay together, and no cut hides {min_rows} to {most:,} of them. "
-            f"The column has {len(counts):,} distinct values: use a finer one"
+            f"`time_column` (--time): rows with the same time must stay together, and no cut hides {min_rows} to "
+            f"{most:,} of them. The column has {len(counts):,} distinct values: use a finer one"
         )
     cut = len(rows) - allowed[np.abs(allowed - count).argmin()]
     return Split(rows[order[:cut]], rows[order[cut:]])

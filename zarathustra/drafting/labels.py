@@ -91,7 +91,7 @@ def select_complete_rows(
     """
     for name in (*other_targets, *filter(None, [weight])):
         if columns[name].dtype == object or columns[name].ndim > 1:
-            role = "--weight" if name == weight else "with several targets, each"
+            role = "`weight` (--weight)" if name == weight else "with several targets, each"
             raise Invalid(Reason.BAD_DATA, f"{role} must be a column of numbers, but {name!r} is not")
         rows = select_known_rows(rows, is_present(columns[name][rows]), name, notes)
     weights = np.ones(1) if weight is None or not len(rows) else columns[weight][rows]
@@ -140,7 +140,7 @@ def warn_about_absent_classes(metric: Metric, hidden: Encoded, classes: Sequence
         return []
     sizes = np.bincount(hidden.targets, hidden.weights, minlength=len(classes))
     absent = [name for name, size in zip(classes, sizes, strict=False) if not size]
-    remedy = "Add such rows, merge the classes, or use --metric balanced-accuracy."
+    remedy = "Add such rows, merge the classes, or use `metric='balanced-accuracy'` (--metric balanced-accuracy)."
     return [f"{describe_absent_classes(absent, metric)} {remedy}"] if absent else []
 
 

@@ -28,7 +28,12 @@ MAX_LOGARITHM: Final = 30  # a larger target is not the logarithm of a sum
 
 
 def warn_about_leakage(
-    inputs: Columns, targets: Columns, split: Split, *, has_classes: bool, remedy: str = "remove it with --drop"
+    inputs: Columns,
+    targets: Columns,
+    split: Split,
+    *,
+    has_classes: bool,
+    remedy: str = "remove it with `drop` (--drop)",
 ) -> list[str]:
     """Return a warning for each set of a table's inputs that gives a target away."""
     known, hidden = (sample_rows(one, LOOKUP_ROWS) for one in (split.public, split.hidden))

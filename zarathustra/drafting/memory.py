@@ -15,5 +15,5 @@ def explaining_memory_errors() -> Iterator[None]:
         yield
     except MemoryError as error:
         clear_frames(error.__traceback__)  # frees the data, so that the error can be shown
-        advice = "use fewer rows, leave out columns with --drop, or use a machine with more memory"
+        advice = "use fewer rows, leave out columns with `drop` (--drop), or use a machine with more memory"
         raise Invalid(Reason.BAD_DATA, f"there is not enough memory to build this project: {advice}") from error

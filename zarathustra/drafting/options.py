@@ -117,42 +117,67 @@ class Options:
 
     def __post_init__(self) -> None:
         rules = (
-            (0 < self.holdout <= 1, "--holdout is the share of rows to hide, such as 0.3"),
-            (self.deadline > 0, "a competition needs a --deadline"),
-            (self.group is None or self.time is None, "--group and --time cannot be combined"),
-            (self.metric in (None, *METRICS), f"--metric must be one of {METRIC_LIST}. {OTHER_METRICS}"),
-            (self.baseline in BASELINES, f"--baseline must be {' or '.join(BASELINES)}"),
-            (self.model is None or self.baseline == "best", "your own file is the baseline, so leave out --baseline"),
-            (self.model is None or not self.is_fixed, "--model and --fixed-architecture cannot be combined"),
-            (self.prize is None or isinstance(self.prize, str), "--prize needs a unit, as in '2 ETH' or '5000 USDC'"),
-            (_is_share(self.guaranteed), "--guaranteed is a share of the prize from 0 to 1, such as 0.5"),
+            (0 < self.holdout <= 1, "`holdout` (--holdout) is the share of rows to hide, such as 0.3"),
+            (self.deadline > 0, "a competition needs a `deadline` (--deadline)"),
+            (
+                self.group is None or self.time is None,
+                "`group` (--group) and `time_column` (--time) cannot be combined",
+            ),
+            (self.metric in (None, *METRICS), f"`metric` (--metric) must be one of {METRIC_LIST}. {OTHER_METRICS}"),
+            (self.baseline in BASELINES, f"`baseline` (--baseline) must be {' or '.join(BASELINES)}"),
+            (
+                self.model is None or self.baseline == "best",
+                "your own file is the baseline, so leave out `baseline` (--baseline)",
+            ),
+            (
+                self.model is None or not self.is_fixed,
+                "`model` (--model) and `fixed_architecture=True` (--fixed-architecture) cannot be combined",
+            ),
+            (
+                self.prize is None or isinstance(self.prize, str),
+                "`prize` (--prize) needs a unit, as in '2 ETH' or '5000 USDC'",
+            ),
+            (
+                _is_share(self.guaranteed),
+                "`guaranteed` (--guaranteed) is a share of the prize from 0 to 1, such as 0.5",
+            ),
             (
                 _is_share(self.full_gain) and self.full_gain > 0,
-                "--full-gain is a share above 0 and up to 1, such as 0.1",
+                "`full_gain` (--full-gain) is a share above 0 and up to 1, such as 0.1",
             ),
             (
                 self.prize is not None or (self.guaranteed, self.full_gain) == (GUARANTEED, FULL_GAIN),
-                "--guaranteed and --full-gain need a --prize",
+                "`guaranteed` (--guaranteed) and `full_gain` (--full-gain) need a `prize` (--prize)",
             ),
-            (self.takes_predictions or self.has_module or not self.links, "--link needs --predictions"),
+            (
+                self.takes_predictions or self.has_module or not self.links,
+                "`links` (--link) needs `predictions=True` (--predictions)",
+            ),
             (
                 not (self.is_predictions and (self.tokenizer or self.image_size or self.baseline != "best")),
-                "--predictions trains no model: leave out --tokenizer, --image-size and --baseline",
+                "`predictions=True` (--predictions) trains no model: leave out `tokenizer` (--tokenizer), "
+                "`image_size` (--image-size) and `baseline` (--baseline)",
             ),
             (
                 self.solution is None or not (self.dropped or self.tokenizer),
-                "with a solution, you split the data yourself: leave out --drop and --tokenizer",
+                "with a solution, you split the data yourself: leave out `drop` (--drop) and `tokenizer` (--tokenizer)",
             ),
             (
                 self.image_size is None or (type(self.image_size) is int and self.image_size in IMAGE_SIDES),
-                f"--image-size is a side of {IMAGE_SIDES[0]} to {IMAGE_SIDES[-1]} pixels. For larger photos, use "
-                "--predictions",
+                f"`image_size` (--image-size) is a side of {IMAGE_SIDES[0]} to {IMAGE_SIDES[-1]} pixels. For larger "
+                "photos, use `predictions=True` (--predictions)",
             ),
-            (self.licence is None or _is_name(self.licence), f"--licence is a short name, such as {LICENCE} or MIT"),
-            (bool(self.id_column), "--id needs the name of a column"),
+            (
+                self.licence is None or _is_name(self.licence),
+                f"`licence` (--licence) is a short name, such as {LICENCE} or MIT",
+            ),
+            (bool(self.id_column), "`id_column` (--id) needs the name of a column"),
             (isinstance(self.is_invited, bool), "invited is True or False"),
-            (type(self.entries) is int and 1 <= self.entries <= MAX_SLOTS, f"--entries is 1 or {MAX_SLOTS}"),
-            (self.is_invited or self.entries == 1, "--entries needs --invited"),
+            (
+                type(self.entries) is int and 1 <= self.entries <= MAX_SLOTS,
+                f"`entries` (--entries) is 1 or {MAX_SLOTS}",
+            ),
+            (self.is_invited or self.entries == 1, "`entries` (--entries) needs `invited=True` (--invited)"),
         )
         if problems := [problem for is_fine, problem in rules if not is_fine]:
             raise Invalid(Reason.BAD_SETTING, "; ".join(problems))

@@ -37,7 +37,7 @@ def find_split_column(columns: Mapping[str, Any], options: Options) -> str | Non
     if options.is_class and not found:
         found = [name for name in names if _holds_subsets(columns[name])]
     if len(found) > 1:
-        raise refuse(f"both {found[0]!r} and {found[1]!r} mark the test rows: leave one out with --drop")
+        raise refuse(f"both {found[0]!r} and {found[1]!r} mark the test rows: leave one out with `drop` (--drop)")
     return found[0] if found else None
 
 
@@ -79,7 +79,7 @@ def keep_split(
     hidden, others = rows[is_hidden], rows[~is_hidden]
     if not (least := options.min_hidden_rows) <= len(hidden) <= most:
         why = f"the split column marks {len(hidden):,} usable rows as test, but {least} to {most:,} are needed"
-        raise refuse(f"{why}: change the marks, or --drop the column for a new split")
+        raise refuse(f"{why}: change the marks, or leave the column out with `drop` (--drop) for a new split")
     if keys is not None and options.group and np.isin(keys[others], keys[hidden]).any():
         raise refuse(f"the split column marks only some rows of one {options.group} as test: mark whole groups")
     if keys is not None and options.time and (keys[others] > keys[hidden].min()).any():

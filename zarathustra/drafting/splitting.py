@@ -28,13 +28,13 @@ def find_keys(columns: Columns, target: str, options: Options) -> Array | None:
     if (wanted := options.group or options.time) is None:
         return None
     name = find_column(wanted, list(columns))
-    values, flag = columns[name], "--group" if options.group else "--time"
+    values, flag = columns[name], "`group` (--group)" if options.group else "`time_column` (--time)"
     if name == target or values.ndim > 1:
         raise Invalid(Reason.BAD_SETTING, f"{flag} needs a plain column other than the target, not {name!r}")
     if values.dtype != object:
         return values
     if options.time:
-        raise Invalid(Reason.BAD_DATA, f"--time needs dates or numbers, but {name!r} holds text")
+        raise Invalid(Reason.BAD_DATA, f"`time_column` (--time) needs dates or numbers, but {name!r} holds text")
     return number_group_names(values)
 
 

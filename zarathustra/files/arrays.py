@@ -25,7 +25,7 @@ DATA: Final = tuple(map(np.dtype, (np.float32, np.float16, np.uint8, np.int64)))
 COMPACT_DATA: Final = (*DATA, np.dtype(np.uint16), np.dtype(np.int32))
 EVALUATOR_9_DATA: Final = (*COMPACT_DATA, np.dtype(np.int16))
 MAX_UNMAPPED_BYTES: Final = 1 << 30
-ADVICE: Final = "`zarathustra project init --data` makes one from a table"
+ADVICE: Final = "`zarathustra project init --data` (`create_competition` in Python) makes one from a table"
 _UPPER_HALF: Final = np.dtype([("upper_half", "<u2")])  # bfloat16, which NumPy lacks, is the upper half of a float32
 DTYPES: Final = MappingProxyType(
     {

@@ -128,7 +128,10 @@ class RowKind(Kind[S_co], ABC):
         "model",
         "is_fixed",
     )
-    roles_error = "--weight and several targets need a table on which any model can enter, without --fixed-architecture"
+    roles_error = (
+        "`weight` (--weight) and several targets need a table on which any model can enter, without "
+        "`fixed_architecture=True` (--fixed-architecture)"
+    )
 
     @staticmethod
     @abstractmethod

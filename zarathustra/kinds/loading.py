@@ -25,7 +25,9 @@ def load_table_and_split_keys(data: Path | Any, options: Options) -> tuple[Table
     The group column is dropped from the features, because no test group occurs in training.
     """
     if options.image_size is not None and not _takes_image_size(data):
-        raise Invalid(Reason.BAD_SETTING, "--image-size is for a folder with a subfolder of images for each class")
+        raise Invalid(
+            Reason.BAD_SETTING, "`image_size` (--image-size) is for a folder with a subfolder of images for each class"
+        )
     key, labels = options.group or options.time, [*options.other_targets, *filter(None, [options.weight])]
     early = [name for name in options.dropped if key is None or name.casefold() != key.casefold()]
     texts, kept = ([] if name is None else [name] for name in (options.group, key))
@@ -43,7 +45,7 @@ def load_table_and_split_keys(data: Path | Any, options: Options) -> tuple[Table
     roles = [table.target, *(find_column(name, list(table.columns)) for name in kept + labels)]
     if labels and (repeated := [name for name in roles if roles.count(name) > 1]):
         raise Invalid(
-            Reason.BAD_SETTING, f"{repeated[0]!r} is named twice among --target, --weight, --group and --time"
+            Reason.BAD_SETTING, f"{repeated[0]!r} is named twice among the target, weight, group and time columns"
         )
     keys = find_keys(table.columns, table.target, options)
     if options.group and (merged := _find_merged_groups(table.columns[roles[1]])):
@@ -82,7 +84,7 @@ def load_table(
             raise refuse("a folder of images or text files has no columns to drop", path=path)
         return recognize_folder(path).load_folder(path, options)
     if target is None:
-        raise refuse("name the column to predict with --target")
+        raise refuse("name the column to predict with `target` (--target)")
     return read_table(path, target, Request([target, *texts, *kept], dropped), decimal=decimal, texts=texts, time=time)
 
 

@@ -33,6 +33,6 @@ def attach_originals(fitted: Media, columns: Columns, target: str) -> tuple[Medi
     content = kind.pack(columns, encode_target(fitted, columns[target]), MAX_BYTES)
     if len(content) > MAX_BYTES:
         why = f"the public rows take {len(content) >> 20} MiB, and the limit is {MAX_BYTES >> 20}"
-        raise refuse(f"{why}: use fewer rows, or link to the data with --predictions")
+        raise refuse(f"{why}: use fewer rows, or link to the data with `predictions=True` (--predictions)")
     fitted = replace(fitted, rows=compute_cid(content))
     return fitted, dict.fromkeys(list_attachments(fitted), content)

@@ -35,7 +35,7 @@ _TEXTS: Final = {
     Refusal.LATER_MESSAGE: "the account has signed a later message",
     Refusal.REVOKED: "the host has replaced this join link: ask for your new one",
     Refusal.PRIVATE_ENTRY: (
-        "this class has no private entries, because its host grades them: submit without --hide-scores"
+        "this class has no private entries, because its host grades them: submit without `private=True` (--hide-scores)"
     ),
 }
 

@@ -10,7 +10,6 @@ from zarathustra.telemetry.log import get_logger
 from zarathustra.telemetry.status_line import clear_status_line
 
 _PRINTER: Final = ContextVar[Callable[[str], None] | None]("warning_printer", default=None)
-_REWORD: Final = ContextVar[Callable[[str], str]]("warning_wording", default=str)
 
 
 @contextmanager
@@ -20,15 +19,6 @@ def print_warnings(printer: Callable[[str], None]) -> Iterator[None]:
         yield
     finally:
         _PRINTER.reset(token)
-
-
-@contextmanager
-def reword_warnings(reword: Callable[[str], str]) -> Iterator[None]:
-    token = _REWORD.set(reword)
-    try:
-        yield
-    finally:
-        _REWORD.reset(token)
 
 
 @contextmanager
@@ -45,13 +35,8 @@ def shorten_python_warnings() -> Iterator[None]:
         warnings.formatwarning = original
 
 
-def word_for_caller(text: str) -> str:
-    """Return a message as the enclosing `reword_warnings` words it, if there is one."""
-    return _REWORD.get()(text)
-
-
 def warn_user(text: str) -> None:
     """Show a sentence to the user. Code that only clients run calls this instead of logging a record with fields."""
     clear_status_line()
     report = _PRINTER.get() or get_logger().warning
-    report(word_for_caller(text))
+    report(text)

@@ -142,7 +142,7 @@ async def test_python_api_registers_releases_wins_and_loads_the_champion(shell: 
     contest, owner, winner = shell.contest, open_project("owner"), open_project("winner")
     registered = await asyncio.to_thread(winner.submit, "best.safetensors")
     assert registered.stage is Stage.REGISTERED
-    assert "Run `project.resume(wait=True)`" in registered.status
+    assert "(`project.resume(wait=True)` in Python)" in registered.status
     await contest.warp((await contest.fetch()).release_from)
     assert (await asyncio.to_thread(owner.release_test_set)).phase is Phase.CHECKING
     await contest.end_check(Verdict())

@@ -187,7 +187,7 @@ async def test_class_joins_by_code_chooses_its_entries_and_is_ranked_without_a_c
     ada, bob = (
         one["code"] for one in json.loads(await run("owner", "project invite 1 --count 2 --json"))["invitations"]
     )
-    assert "add --join CODE" in await run("ada", "submission submit 1 good.txt", status=1)
+    assert "add `join` (--join CODE)" in await run("ada", "submission submit 1 good.txt", status=1)
     entered = await run("ada", f"submission submit 1 good.txt --join {ada} --name Ada")
     assert "You do not have to come back" in entered
     assert "bond" not in entered

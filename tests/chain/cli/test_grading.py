@@ -64,7 +64,10 @@ async def test_grades_need_no_release_and_survive_close_a_new_roster_and_lost_fi
 
         contest = replace(host.contest, project_id=1)
         await contest.warp((await contest.fetch()).deadline)
-        assert "`project grades` can still score its entries" in (await run("close 1"))[1]
+        assert (
+            "`project grades` (`project.fetch_grades()` in Python) can still score its entries"
+            in (await run("close 1"))[1]
+        )
         roster.write_text(LATER)
         sheet, _ = await run("grades 1 --names roster.csv --save-entries saved --late ada@uni.example ada.csv")
         assert [*sheet[0]][-6:] == ["account", "late_score", "ID", "roster_name", "University email", "Quiz"]

@@ -62,7 +62,7 @@ def test_table_reads_the_same_however_it_was_saved(tmp_path: Path, change) -> No
 @pytest.mark.parametrize(
     "content, why",
     [
-        ("a;price\n1.234;1\n2.345;2\n", r"line 2: '1\.234' has two meanings: add --decimal"),
+        ("a;price\n1.234;1\n2.345;2\n", r"line 2: '1\.234' has two meanings: set `decimal`"),
         ("a;price\n1.5;1\n2,5;2\n", "line 2: '1.5' and line 3: '2,5'"),
         ("a,price\n01/02/2024,1\n03/04/2024,2\n", "line 2: '01/02/2024' has two meanings"),
         ("a,price\n" + "1,2\n" * 9 + "x,3\n", "line 11: 'x' is not a number"),

@@ -50,9 +50,9 @@ def test_positive_class_is_named_or_obvious(classes: tuple[str, ...], name: str 
         ("subset-accuracy", {"classes": ("a", "b")}, "several columns of 0 and 1"),
         ("balanced-accuracy", {}, "is for classes"),
         ("average-precision", {"classes": ("a", "b", "c")}, "is for two classes"),
-        ("quadratic-kappa", {"classes": ("high", "low", "medium")}, "order of the classes.*and add --classes"),
-        ("binary-f1", {"classes": ("fraud", "ok")}, "needs a --positive-class, which is 'fraud' or 'ok'"),
-        ("binary-f1", {"classes": ("0", "1"), "positive_class": "2"}, "needs a --positive-class"),
+        ("quadratic-kappa", {"classes": ("high", "low", "medium")}, "order of the classes.*and add `classes=True`"),
+        ("binary-f1", {"classes": ("fraud", "ok")}, "needs a `positive_class` .*, which is 'fraud' or 'ok'"),
+        ("binary-f1", {"classes": ("0", "1"), "positive_class": "2"}, "needs a `positive_class`"),
         ("auc", {"classes": ("0", "1"), "positive_class": "1"}, "only for the metrics"),
     ],
 )

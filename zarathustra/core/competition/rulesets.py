@@ -40,16 +40,17 @@ VERSION_1: Final = Ruleset(
     stage_texts={
         Stage.REGISTERED: (
             "Your entry is registered in project {project} and stays on this machine. The host can release the test "
-            "set from {release_from}. Run `zarathustra submission resume --wait` by then: claims are only open for "
-            "a limited time."
+            "set from {release_from}. Run `zarathustra submission resume --wait` (`project.resume(wait=True)` in "
+            "Python) by then: claims are only open for a limited time."
         ),
         Stage.YOUR_TURN: (
-            "Yours is the best claim in project {project}. `zarathustra submission resume --wait` must enter it by "
-            "{turn_until}, or you lose the bond."
+            "Yours is the best claim in project {project}. `zarathustra submission resume --wait` "
+            "(`project.resume(wait=True)` in Python) must enter it by {turn_until}, or you lose the bond."
         ),
         Stage.VERIFYING: (
             "Operators are verifying submission {index} of project {project}. If they do not finish, you get another "
-            "turn, and lose the bond if you miss it. Keep `zarathustra submission resume --wait` running."
+            "turn, and lose the bond if you miss it. Keep `zarathustra submission resume --wait` "
+            "(`project.resume(wait=True)` in Python) running."
         ),
     },
 )

@@ -49,8 +49,9 @@ _STAGES: Final[Mapping[Stage, str]] = MappingProxyType(
         Stage.UNREGISTERED: "Your entry is not registered in project {project} yet. The deadline is {deadline}.",
         Stage.REGISTERED: (
             "Your entry is registered in project {project} and stays on this machine. The host must release the test "
-            "set between {release_from} and {release_until}. Run `zarathustra submission resume --wait` by the first "
-            "of these dates: claims are only open for a limited time."
+            "set between {release_from} and {release_until}. Run `zarathustra submission resume --wait` "
+            "(`project.resume(wait=True)` in Python) by the first of these dates: claims are only open for a limited "
+            "time."
         ),
         Stage.CLAIMABLE: "The test set of project {project} is released. Claims are open until {claims_until}.",
         Stage.STANDING_BY: (
@@ -59,30 +60,30 @@ _STAGES: Final[Mapping[Stage, str]] = MappingProxyType(
         ),
         Stage.RELAYED: (
             "The relayer has your entry and your signed claim for project {project}, and has not paid the bond yet. "
-            "Keep `zarathustra submission resume --wait` running, or run it again well before {claims_until}: it warns "
-            "you if the relayer fails to claim."
+            "Keep `zarathustra submission resume --wait` (`project.resume(wait=True)` in Python) running, or run it "
+            "again well before {claims_until}: it warns you if the relayer fails to claim."
         ),
         Stage.CLAIMED: (
             "Your bond is staked in project {project}. Claims are verified best first, from {claims_until}. Keep "
-            "`zarathustra submission resume --wait` running, or run it with `--wait 0` at least twice a day: if you "
-            "miss your turn, you lose the bond."
+            "`zarathustra submission resume --wait` (`project.resume(wait=True)` in Python) running, or run it with "
+            "`seconds=0` (--wait 0) at least twice a day: if you miss your turn, you lose the bond."
         ),
         Stage.YOUR_TURN: (
-            "Yours is the best claim in project {project}. `zarathustra submission resume --wait` must reveal the "
-            "entry by {turn_until}, or you lose the bond."
+            "Yours is the best claim in project {project}. `zarathustra submission resume --wait` "
+            "(`project.resume(wait=True)` in Python) must reveal the entry by {turn_until}, or you lose the bond."
         ),
         Stage.REVEALING: (
-            "Your claim is submission {index} of project {project}. `zarathustra submission resume --wait` must reveal "
-            "the entry now, or you lose the bond."
+            "Your claim is submission {index} of project {project}. `zarathustra submission resume --wait` "
+            "(`project.resume(wait=True)` in Python) must reveal the entry now, or you lose the bond."
         ),
         Stage.VERIFYING: (
             "Operators are verifying submission {index} of project {project}. Keep `zarathustra submission resume "
-            "--wait` running: it uploads the entry again if need be, and buys more time if there is no verdict."
+            "--wait` (`project.resume(wait=True)` in Python) running: it uploads the entry again if need be, and "
+            "buys more time if there is no verdict."
         ),
         Stage.REFUNDABLE: "Your bond in project {project} can be refunded.",
         Stage.WON: (
-            "You won project {project}{amount}. Your bond is back in your account. Collect the prize with "
-            "`zarathustra account withdraw{token}`."
+            "You won project {project}{amount}. Your bond is back in your account. Collect the prize with {withdraw}."
         ),
         Stage.OUTRANKED: "Other entrants claimed larger gains in project {project}. You keep your bond.",
         Stage.NO_GAIN: (
@@ -93,7 +94,9 @@ _STAGES: Final[Mapping[Stage, str]] = MappingProxyType(
             "Your claim in project {project} has ended without a win: operators did not confirm it, or you missed your "
             "turn. `zarathustra project show {project}` has the details."
         ),
-        Stage.RANKED: "`zarathustra project leaderboard {project}` has the ranking.",
+        Stage.RANKED: (
+            "`zarathustra project leaderboard {project}` (`project.fetch_leaderboards()` in Python) has the ranking."
+        ),
         Stage.ENDED: (
             "Project {project} has ended without a final ranking. Its host grades the stored entries that count, so "
             "ask the host for your grade."
@@ -109,7 +112,8 @@ _FREE_STAGES: Final[Mapping[Stage, str]] = MappingProxyType(
         **_STAGES,
         Stage.CLAIMED: (
             "A relayer has claimed the prize of project {project} for you. Claims are verified best first, from "
-            "{claims_until}. `zarathustra submission resume --wait` checks the claim, and steps in if need be."
+            "{claims_until}. `zarathustra submission resume --wait` (`project.resume(wait=True)` in Python) checks "
+            "the claim, and steps in if need be."
         ),
         Stage.YOUR_TURN: (
             "Yours is the best claim in project {project}. The relayer must reveal your entry by {turn_until}."
@@ -117,7 +121,7 @@ _FREE_STAGES: Final[Mapping[Stage, str]] = MappingProxyType(
         Stage.VERIFYING: "Operators are verifying your entry, which is submission {index} of project {project}.",
         Stage.WON: (
             "You won project {project}{amount}. Unless you have named an address for it already, collect it with "
-            "`zarathustra account withdraw{token} --to ADDRESS`."
+            "{withdraw_to}."
         ),
         Stage.OUTRANKED: "Other entrants claimed larger gains in project {project}. You paid nothing.",
         Stage.NO_GAIN: "Your entry does not beat the baseline of project {project} by enough to win. You paid no bond.",
@@ -154,8 +158,8 @@ _HELD_STAGES: Final[Mapping[Stage, str]] = MappingProxyType(
 _CLASS_STAGES: Final[Mapping[Stage, str]] = MappingProxyType(
     {
         Stage.REGISTERED: (
-            "Your entry is registered in project {project}, but no relayer confirms that it has it. To be ranked, run "
-            "`zarathustra submission resume --wait` by {release_from}."
+            "Your entry is registered in project {project}, but no relayer confirms that it has it. To be ranked, "
+            "run `zarathustra submission resume --wait` (`project.resume(wait=True)` in Python) by {release_from}."
         ),
         Stage.CLAIMABLE: "The test set of project {project} is released. Relayers rank entries until {claims_until}.",
         Stage.RELAYED: "The relayer has your entry for project {project}, and has not scored it yet.",
@@ -168,12 +172,12 @@ _HELD_IN_CLASS: Final = (
     "long as the server that has it keeps running."
 )
 _WON_FOR_PAYEE: Final = (
-    "You won project {project}{amount}. The prize is credited to {payee}, and a relayer sends it there. If it does not "
-    "arrive, run `zarathustra account withdraw{token} --to {payee}`."
+    "You won project {project}{amount}. The prize is credited to {payee}, and a relayer sends it there. If it does "
+    "not arrive, run {withdraw_to}."
 )
 _CHECKING: Final = (
     "Operators are checking the test set of project {project}, and claims open once it passes. Keep `zarathustra "
-    "submission resume --wait` running."
+    "submission resume --wait` (`project.resume(wait=True)` in Python) running."
 )
 
 
@@ -219,10 +223,18 @@ def explain_stage(  # noqa: PLR0913  (one keyword for each fact that changes the
     return text.format(
         project=project_id,
         payee=payee,
-        token=token and f" --token {token}",
+        withdraw=_describe_withdrawal(token),
+        withdraw_to=_describe_withdrawal(token, payee or "ADDRESS"),
         amount=amount and f" and a prize of {amount}",
         **_build_template_fields(competition),
     )
+
+
+def _describe_withdrawal(token: str, to: str = "") -> str:
+    arguments = {name: value for name, value in (("token", token), ("to", to)) if value}
+    options = "".join(f" --{name} {value}" for name, value in arguments.items())
+    keywords = ", ".join(f"{name}={value!r}" for name, value in arguments.items())
+    return f"`zarathustra account withdraw{options}` (`account.withdraw({keywords})` in Python)"
 
 
 def explain_collected_prize(project_id: ProjectId, amount: str, payee: str) -> str:
@@ -236,7 +248,8 @@ def explain_provisional_entry(project_id: ProjectId) -> str:
     return (
         f"Your entry is registered in project {project_id}, and the relayer has it. The deadline is near, and the "
         "registration is not final yet, which takes about 15 minutes on Ethereum. If a reorg drops it, the relayer "
-        "repeats it, unless it is down. To be sure, check with `zarathustra submission resume` before the deadline."
+        "repeats it, unless it is down. To be sure, check with `zarathustra submission resume` (`project.resume()` "
+        "in Python) before the deadline."
     )
 
 
@@ -248,14 +261,19 @@ def explain_graded_entry(project_id: ProjectId, *, is_held: bool) -> str:
             "as the server keeps running."
         )
     return (
-        f"Your entry is registered in project {project_id}, but no relayer confirms that it has it, so the host may be "
-        "unable to grade it. Run `zarathustra submission resume` until it is stored, and keep your file."
+        f"Your entry is registered in project {project_id}, but no relayer confirms that it has it, so the host may "
+        "be unable to grade it. Run `zarathustra submission resume` (`project.resume()` in Python) until it is "
+        "stored, and keep your file."
     )
 
 
 def explain_private_entry(project_id: ProjectId, competition: Competition) -> str:
     """Return the status of a private entry in a competition without a prize."""
-    advice = "" if competition.phase.is_over else " To change that, submit the same file without --hide-scores."
+    advice = (
+        ""
+        if competition.phase.is_over
+        else " To change that, submit the same file without `private=True` (--hide-scores)."
+    )
     return f"Your entry in project {project_id} is private, so it gets no place in the ranking and no grade.{advice}"
 
 
@@ -264,7 +282,8 @@ def describe_last_tasks(project_id: ProjectId, index: SubmissionIndex, left: int
     tasks = "its last task" if left == 1 else f"its last {left} tasks"
     return (
         f"Your claim has no verdict yet, and loses its bond if it gets none in {tasks}. Before you go offline, buy "
-        f"more with `zarathustra submission extend {project_id} {index} --tasks N`. Unused fees come back."
+        f"more with `zarathustra submission extend {project_id} {index} --tasks N` (`submission.extend(N)` in "
+        "Python). Unused fees come back."
     )
 
 

@@ -14,7 +14,7 @@ _OVERTAKEN: Final = (
 )
 _AFTER_MISS: Final = (
     "The bond comes back minus the fee unless the owner pays it. Try an entry with `zarathustra submission dry-run` "
-    "before you submit it."
+    "(`project.dry_run(…)` in Python) before you submit it."
 )
 MEANINGS: Final[Mapping[Outcome, str]] = MappingProxyType(
     {
@@ -25,12 +25,12 @@ MEANINGS: Final[Mapping[Outcome, str]] = MappingProxyType(
         ),
         Outcome.NOT_IMPROVED: f"The entry did not improve enough to earn a reward. {_AFTER_MISS}",
         Outcome.WORSE: (
-            f"The entry is clearly worse than the champion. {_OVERTAKEN} Try an entry with "
-            "`zarathustra submission dry-run` before you submit it."
+            f"The entry is clearly worse than the champion. {_OVERTAKEN} Try an entry with `zarathustra submission "
+            "dry-run` (`project.dry_run(…)` in Python) before you submit it."
         ),
         Outcome.INVALID: (
-            "Operators could not score the entry, and the bond is lost. Try an entry with "
-            "`zarathustra submission dry-run` before you submit it."
+            "Operators could not score the entry, and the bond is lost. Try an entry with `zarathustra submission "
+            "dry-run` (`project.dry_run(…)` in Python) before you submit it."
         ),
         Outcome.UNAVAILABLE: (
             "No operator could fetch the entry. The bond comes back minus the fee. Keep the file on a node that "
@@ -57,7 +57,10 @@ MEANINGS: Final[Mapping[Outcome, str]] = MappingProxyType(
 
 _FALSE_CLAIM: Final = "The claim loses its bond, and the next best claim gets its turn."
 _ALL_BACK: Final = "The competition ends, and the prize and all bonds go back."
-_NO_VERDICT: Final = "The claim keeps its bond and its place; `zarathustra submission resume --wait` enters it again."
+_NO_VERDICT: Final = (
+    "The claim keeps its bond and its place; `zarathustra submission resume --wait` (`project.resume(wait=True)` in "
+    "Python) enters it again."
+)
 CLAIM_MEANINGS: Final[Mapping[Outcome, str]] = MappingProxyType(
     {
         **MEANINGS,

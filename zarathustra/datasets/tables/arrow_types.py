@@ -39,7 +39,9 @@ def build_column(name: str, values: Any) -> pa.Array:
 
 def _build_from_numpy(name: str, values: NDArray[Any]) -> pa.Array:
     if values.dtype.kind not in "biufmMSU" or 0 in values.shape[1:]:
-        raise Avoidable(f"the array {name!r} has the unsupported type {values.dtype}", ": leave it out with --drop")
+        raise Avoidable(
+            f"the array {name!r} has the unsupported type {values.dtype}", ": leave it out with `drop` (--drop)"
+        )
     plain = f"{values.dtype.kind}8[us]" if values.dtype.kind in "mM" else values.dtype.newbyteorder("=")
     column = pa.array(values.astype(plain, copy=False).ravel())
     for size in reversed(values.shape[1:]):

@@ -60,11 +60,14 @@ def find_decimal_mark(cells: Iterable[Cell], default: str | None) -> str:
             ambiguous = ambiguous or (line, text)
     if len(found) > 1:
         lines = " and ".join(f"line {line}: {text!r}" for line, text in found.values())
-        raise Avoidable(f"numbers are written in two ways, {lines}: use one decimal mark", ", or --drop a column")
+        raise Avoidable(
+            f"numbers are written in two ways, {lines}: use one decimal mark",
+            ", or leave a column out with `drop` (--drop)",
+        )
     if found or ambiguous is None or default is not None:
         return next(iter(found), default or POINT)
     line, text = ambiguous
-    raise Avoidable(f"line {line}: {text!r} has two meanings", ": add --decimal . or --decimal ,")
+    raise Avoidable(f"line {line}: {text!r} has two meanings", ": set `decimal` (--decimal) to '.' or ','")
 
 
 def write_with_point(text: str) -> str:

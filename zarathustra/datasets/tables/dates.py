@@ -96,7 +96,10 @@ def _find_field_order(name: str, days: dict[_DateFields, Cell], default: str | N
 
 
 def _bad_date_error(name: str, cell: Cell, why: str) -> Exception:
-    return Avoidable(f"line {cell[0]}: {cell[1][:40]!r} {why}: write dates as 2024-02-01", f", or add --drop {name!r}")
+    return Avoidable(
+        f"line {cell[0]}: {cell[1][:40]!r} {why}: write dates as 2024-02-01",
+        f", or leave {name!r} out with `drop` (--drop)",
+    )
 
 
 def _parse_date_and_time(text: str) -> tuple[_DateFields, float] | None:

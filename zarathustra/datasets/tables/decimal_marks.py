@@ -27,7 +27,10 @@ def use_decimal_points(raw: RawTable, mark: str | None, skipped: Collection[str]
     `mark` is the table's decimal mark, if the host has named it. The `skipped` columns are not numbers.
     """
     if (mark := mark or infer_decimal_mark(raw, skipped)) is None:
-        note = "unclear, so numbers are published as they are written. Use --decimal , to convert decimal commas"
+        note = (
+            "unclear, so numbers are published as they are written. Set `decimal` (--decimal) to ',' to convert "
+            "decimal commas"
+        )
         return replace(raw, decimal=None, notes={**raw.notes, "decimal mark": note})
     if mark != COMMA:
         return replace(raw, decimal=mark)

@@ -100,7 +100,9 @@ class Request:
             raise refuse(f"the column {min(both)!r} is needed, so it cannot be dropped")
         chosen = set(unique) - dropped if self.is_training else needed
         if repeated := [name for name, count in Counter(names).items() if count > 1 and name in chosen]:
-            raise Avoidable(f"the column {repeated[0]!r} appears twice: rename one", ", or leave both out with --drop")
+            raise Avoidable(
+                f"the column {repeated[0]!r} appears twice: rename one", ", or leave both out with `drop` (--drop)"
+            )
         return [position for position, name in enumerate(names) if name in chosen]
 
 

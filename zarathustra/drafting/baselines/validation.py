@@ -61,7 +61,10 @@ def score_outputs(
             target_count=columns.shape[1],
         )
     except Invalid as error:
-        why = f"the {where} are too few or their target varies too little for this metric: add rows, or change --metric"
+        why = (
+            f"the {where} are too few or their target varies too little for this metric: add rows, or change `metric` "
+            "(--metric)"
+        )
         raise Invalid(Reason.BAD_DATA, why, cause=error.message) from error
 
 
@@ -87,6 +90,6 @@ def warn_about_useless_baseline(validation: Validation) -> list[str]:
         return []
     return [
         "The baseline is not clearly better than a constant. Either the inputs say little about the target and luck "
-        "picks the winner, or the baseline misses something and the prize is easy to win. Check the target, the split "
-        "and the columns that were left out, or pass a better --model."
+        "picks the winner, or the baseline misses something and the prize is easy to win. Check the target, the "
+        "split and the columns that were left out, or pass a better `model` (--model)."
     ]

@@ -25,7 +25,9 @@ PHOTO_SIDES: Final = (128, 112, 96, 80, 64)
 MAX_PHOTOS: Final = 100_000
 MAX_PHOTO_BYTES: Final = 768 * 2**20  # of all pixels; as JPEG files, they then fit into one artefact
 LARGE_SIDE: Final = 256  # photos above this size lose much of their detail
-TOO_LARGE: Final = "If the task needs finer detail, publish the photos as they are with --predictions"
+TOO_LARGE: Final = (
+    "If the task needs finer detail, publish the photos as they are with `predictions=True` (--predictions)"
+)
 IMAGE_ENDINGS: Final = frozenset(
     {".png", ".jpg", ".jpeg", ".jfif", ".gif", ".bmp", ".webp", ".avif", ".tif", ".tiff", ".pgm", ".ppm", ".pbm"}
 )

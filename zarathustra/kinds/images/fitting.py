@@ -15,7 +15,10 @@ SMALL_RANGE: Final = 16  # bytes up to this are counts or masks, not 8-bit pixel
 def fit_images(inputs: Columns, target: Target, *, is_raw: bool) -> ImagePreprocessing:
     name = next(name for name, values in inputs.items() if values.ndim > 2)
     if others := [other for other in inputs if other != name]:
-        raise refuse(f"{name!r} holds images, which cannot be combined with other inputs: --drop those", others=others)
+        raise refuse(
+            f"{name!r} holds images, which cannot be combined with other inputs: leave those out with `drop` (--drop)",
+            others=others,
+        )
     values = inputs[name]
     if values.ndim > 4 or values.dtype.kind not in "fiub" or not np.isfinite([values.min(), values.max()]).all():
         raise refuse("images must be finite numbers, rows × height × width with optional channels", shape=values.shape)

@@ -38,7 +38,10 @@ def split_solution(
         hidden, board = (one[np.argsort(keys[one], kind="stable")] for one in (hidden, board))
         is_mixed = keys[hidden] <= keys[board[-1]] if is_by_time else np.isin(keys[hidden], keys[board])
         if not len(hidden) or is_mixed.any():
-            why = "the column Usage already chooses the leaderboard's rows: remove it, or leave out --group and --time"
+            why = (
+                "the column Usage already chooses the leaderboard's rows: remove it, or leave out `group` (--group) "
+                "and `time_column` (--time)"
+            )
             raise Invalid(Reason.BAD_SETTING, why)
         return hidden, board
     count = min(most, int(LEADERBOARD_SHARE * len(rows)))
@@ -46,7 +49,11 @@ def split_solution(
         rows = rows[np.argsort(keys[rows] if is_by_time else _rank_groups(keys[rows], count), kind="stable")]
     if count < minimums.leaderboard_rows:
         return rows, rows[:0]
-    cut = count if keys is None else _find_cut(keys[rows], count, "--time" if is_by_time else "--group", minimums)
+    cut = (
+        count
+        if keys is None
+        else _find_cut(keys[rows], count, "`time_column` (--time)" if is_by_time else "`group` (--group)", minimums)
+    )
     board = rows[:cut]
     return rows[cut:], board[np.isin(board, np.sort(board)[:most])]  # a surplus is not scored at all
 
@@ -84,14 +91,14 @@ def warn_about_shared_groups(
             groupings = _list_groupings(values, is_date=is_date)
             share = max((_measure_sharing(one, labels[rows], is_public) for one in groupings), default=0)
             if share > MIN_EXPLAINED and not _occurs_in(training, name, values):
-                found.append((share, name, "--time" if is_date else "--group"))
+                found.append((share, name, "`time_column` (--time)" if is_date else "`group` (--group)"))
     share, name, flag = max(found)
     if not name:
         return []
     return [
         f"The leaderboard and the test set share values of {name!r} in {test.name}, which explain {share:.0%} of the "
         f"labels' variance. An entrant can learn them by probing the leaderboard, and win without any skill. Unless "
-        f"the training data has the same values, split the rows with {flag} {name}."
+        f"the training data has the same values, split the rows by {name} with {flag}."
     ]
 
 

@@ -80,8 +80,8 @@ OWN: Final = "your predictions"
 MIN_LOSS: Final = 0.001  # of a constant's loss; a baseline below this is taken for a copy of the labels
 MAX_ENTRY_BYTES: Final = 128 * 2**20
 CONSTANT_BASELINE: Final = (
-    "The baseline is a constant, so almost any entry wins the whole prize. To pay more for a better result, pass your "
-    "own predictions with --baseline-file."
+    "The baseline is a constant, so almost any entry wins the whole prize. To pay more for a better result, pass "
+    "your own predictions with `model` (--baseline-file)."
 )
 
 
@@ -408,7 +408,9 @@ def _link_files(setup: PredictionFiles, attachments: dict[str, bytes], links: Se
     try:
         parse_preprocessing(encode_preprocessing(linked))
     except Invalid as error:
-        raise Invalid(Reason.BAD_SETTING, f"--link needs a URL and a SHA-256 hash: {error.message}") from error
+        raise Invalid(
+            Reason.BAD_SETTING, f"`links` (--link) needs a URL and a SHA-256 hash: {error.message}"
+        ) from error
     return linked
 
 

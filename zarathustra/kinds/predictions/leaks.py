@@ -59,15 +59,17 @@ def find_leaks_in_split(
     has_own_ids: bool,
 ) -> list[str]:
     """Return the warnings for files that we made from one table. The host can change only that, and its options."""
-    remedy = "remove them with --drop and leave out --id, so that the rows get new ids"
+    remedy = "remove them with `drop` (--drop) and leave out `id_column` (--id), so that the rows get new ids"
     warnings = _check_ids(solution, targets, remedy) if has_own_ids else []
     inputs = _parse_inputs(test.raw, test.id_columns)
     for columns in _find_leaking_columns(inputs, targets[test.rows], has_classes=has_classes):
-        warnings.append(_describe_leak(columns, test.name, "with --drop, unless the task is meant to be this easy"))
+        warnings.append(
+            _describe_leak(columns, test.name, "with `drop` (--drop), unless the task is meant to be this easy")
+        )
     if training is not None and (count := _count_labelled_rows(training, _join(training, test), solution, targets)):
         warnings.append(
             f"{count:,} test rows are duplicates of training rows, so entrants can look up their labels. Remove the "
-            "duplicates from your table, or keep them together with --group."
+            "duplicates from your table, or keep them together with `group` (--group)."
         )
     return warnings
 

@@ -129,7 +129,7 @@ def _assign_roles(
     targets = [find_column(name, names) for name in targets] or _list_targets(names, non_targets)
     assigned = [*non_targets, *targets]
     if len(set(assigned)) < len(assigned):
-        why = "a column is named twice among --id, --target, --extra-target, --weight, --group and --time"
+        why = "a column is named twice among the id, target, weight, group and time columns"
         raise Invalid(Reason.BAD_SETTING, why)
     unused = [name for name in names if name not in (*assigned, *INDEX_COLUMNS)]
     return _Roles(ids, targets, weight, usage, unused)
@@ -148,7 +148,9 @@ def _load(source: Path | Any, needed: Sequence[str]) -> RawTable:
     try:
         return load_cells(source, needed)
     except Invalid as error:
-        error.add_note("The solution must be a table of ids and labels. Name its column of ids with --id.")
+        error.add_note(
+            "The solution must be a table of ids and labels. Name its column of ids with `id_column` (--id)."
+        )
         raise
 
 
@@ -157,7 +159,10 @@ def read_distinct_ids(raw: RawTable, names: Sequence[str]) -> list[str]:
     try:
         return read_ids(raw, names)
     except Invalid as error:
-        error.add_note("If several columns identify a row together, add --extra-id for each further one.")
+        error.add_note(
+            "If several columns identify a row together, list them all in `id_column` (--extra-id for each further "
+            "one)."
+        )
         raise
 
 

@@ -45,7 +45,10 @@ def split_table(source: Path | Any, folder: Path, options: Options) -> TableSpli
     A table without a column of ids gets one. Raises Invalid with the cause.
     """
     if options.target is None or (isinstance(source, Path) and is_image_folder(source)):
-        why = "--predictions needs one table and its --target, or any files and a --solution with the hidden labels"
+        why = (
+            "`predictions=True` (--predictions) needs one table and its `target` (--target), or any files and a "
+            "`solution` (--solution) with the hidden labels"
+        )
         raise Invalid(Reason.BAD_SETTING, why)
     labels = [options.target, *options.other_targets, *filter(None, [options.weight])]
     keys = list(filter(None, [options.group or options.time]))
@@ -86,7 +89,10 @@ def _find_own_ids(raw: RawTable, options: Options) -> list[str]:
     if options.id_columns == (ID,) and not has_columns(names, [ID]):
         return []
     if has_columns(names, [ID_COLUMN]):
-        raise refuse(f"the rows already have ids in {ID_COLUMN}: leave out --id, and --drop any column named {ID}")
+        raise refuse(
+            f"the rows already have ids in {ID_COLUMN}: leave out `id_column` (--id), and name any column {ID} in "
+            "`drop` (--drop)"
+        )
     read_distinct_ids(raw, options.id_columns)
     return [find_column(name, names) for name in options.id_columns]
 

@@ -89,7 +89,11 @@ def _choose_length(tokenizer: Any, sample: Array, notes: dict[str, str]) -> int:
     counts = np.array([len(ids) for ids in encode_batch(tokenizer, sample, LENGTHS[-1])])
     length = next((one for one in LENGTHS if np.mean(counts <= one) >= COVERED), LENGTHS[-1])
     if cut := np.mean(counts > length):
-        advice = "" if cut <= 1 - COVERED else ". If their ends matter, publish the whole texts with --predictions"
+        advice = (
+            ""
+            if cut <= 1 - COVERED
+            else ". If their ends matter, publish the whole texts with `predictions=True` (--predictions)"
+        )
         notes["long texts"] = f"{cut:.1%} are cut after {length} tokens{advice}"
     return length
 
@@ -104,8 +108,8 @@ def _require_known_letters(tokenizer: Any, sample: Array) -> None:
 def _describe_tokenizer(vocabulary: int, *, is_given: bool) -> str:
     if not is_given:
         return (
-            f"{vocabulary:,} tokens, trained on the public rows. Pretrained encoders score better with their own: "
-            f"--tokenizer {ENCODER}"
+            f"{vocabulary:,} tokens, trained on the public rows. Pretrained encoders score better with their own: set "
+            f"`tokenizer` (--tokenizer) to {ENCODER}"
         )
     if vocabulary > LARGE_VOCABULARY:
         return f"{vocabulary:,} tokens, so many that most pretrained encoders will exceed the size limit"

@@ -40,7 +40,7 @@ class SentenceKind(MediaKind[SentencePreprocessing]):
 
     options = (*RowKind.options, "tokenizer")
     guide = SENTENCE_GUIDE
-    roles_error = f"{RowKind.roles_error}. For sentences, use --predictions"
+    roles_error = f"{RowKind.roles_error}. For sentences, use `predictions=True` (--predictions)"
     has_pretrained_models = True
 
     @staticmethod

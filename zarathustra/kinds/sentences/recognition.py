@@ -40,8 +40,11 @@ def select_sentences(table: Table, *, labels: Collection[str] = ()) -> Table:
         return table
     texts = wordy or [name for name in unique if _has_letters(inputs[name])]  # single words, such as names or URLs
     if len(texts) > 1:
-        why = f"a model reads one text, but the table has {_join(texts)}: join them into one column, --drop all but one"
-        raise refuse(f"{why}, or host the table as it is with --predictions")
+        why = (
+            f"a model reads one text, but the table has {_join(texts)}: join them into one column, leave out all but "
+            "one with `drop` (--drop)"
+        )
+        raise refuse(f"{why}, or host the table as it is with `predictions=True` (--predictions)")
     if not texts:
         return table
     notes = {topic: text for topic, text in table.notes.items() if topic not in CELL_NOTES or table.target in text}
@@ -95,8 +98,14 @@ def _join(names: Sequence[str]) -> str:
 
 def validate_sentence_options(table: Table, options: Options) -> None:
     if table.text is None and options.tokenizer:
-        why = "a tokenizer is for a text file, or a table whose only input is a column of text: --drop the others"
+        why = (
+            "a tokenizer is for a text file, or a table whose only input is a column of text: leave the others out "
+            "with `drop` (--drop)"
+        )
         raise Invalid(Reason.BAD_SETTING, why)
     if table.text is not None and options.is_fixed:
-        why = f"sentences need a network that has enabled {OPEN_FORMAT}, and no --fixed-architecture"
+        why = (
+            f"sentences need a network that has enabled {OPEN_FORMAT}, and no `fixed_architecture=True` "
+            "(--fixed-architecture)"
+        )
         raise Invalid(Reason.BAD_SETTING, why)

@@ -70,7 +70,9 @@ def fit_table(table: Table, inputs: Columns, target: Target, rules: EncodingOpti
     notes |= {topic: ", ".join(texts) for topic, texts in remarks.items()}
     if not fitted:
         has_text = any(one.dtype == object and len(set(one[is_present(one)])) > 1 for one in inputs.values())
-        advice = ". To learn from sentences, host a competition with --holdout, in which any model can enter"
+        advice = (
+            ". To learn from sentences, host a competition with `holdout` (--holdout), in which any model can enter"
+        )
         raise refuse("no column is left to learn from" + (advice if has_text else ""), **notes)
     if rules.is_raw:
         raw = cast(tuple[RawColumn, ...], tuple(fitted))

@@ -29,8 +29,9 @@ def warn_about_unused_texts(table: Table, names: list[str]) -> list[str]:
         return []
     warning = (
         f"The text in {join_names(names)} is left out, because it has too many distinct values for a category. To let "
-        "entrants use all columns, add --predictions: they then submit a file of predictions instead of a model."
+        "entrants use all columns, add `predictions=True` (--predictions): they then submit a file of predictions "
+        "instead of a model."
     )
     if any(is_free_text(table.columns[name]) for name in names):
-        warning += " To learn from one text alone, --drop the other inputs."
+        warning += " To learn from one text alone, leave the other inputs out with `drop` (--drop)."
     return [warning]

@@ -38,10 +38,13 @@ def build_text_parts(corpus: Path, options: Options) -> Parts:
     Raises Invalid if the text is too short or cannot be tokenized, or if an option does not apply to text.
     """
     if options.model is not None:
-        raise Invalid(Reason.BAD_SETTING, "--model is for tables and images; a text has a fixed architecture")
+        raise Invalid(Reason.BAD_SETTING, "`model` (--model) is for tables and images; a text has a fixed architecture")
     columns = (options.group, options.time, options.target, options.weight, options.dropped)
     if any(columns) or options.metric or options.positive_class or options.has_classes:
-        why = "a text takes no column options and no --metric: its end is hidden, and it is scored in bits per byte"
+        why = (
+            "a text takes no column options and no `metric` (--metric): its end is hidden, and it is scored in bits "
+            "per byte"
+        )
         raise Invalid(Reason.BAD_SETTING, why)
     text = load_tokens(corpus, options.tokenizer)
     fitted = choose_sequence_length(text, min(options.holdout, 1 - options.holdout), sequences=MIN_ROWS + 1)

@@ -84,7 +84,7 @@ async def withdraw_to(client: Client, token: Address, to: Address | None) -> Wei
     if not (credit := await client.reader.market.fetch_credit(client.address, token)):
         raise await _explain_missing_credit(client, token)
     if to is None and token != ZERO_ADDRESS:
-        why = "this account has no ETH, so it could not move the tokens on: name your wallet's address with --to"
+        why = "this account has no ETH, so it could not move the tokens on: name your wallet's address with `to` (--to)"
         raise Invalid(Reason.BAD_ARGUMENT, why)
     try:
         return await _withdraw_prize(client, token, to or client.address, credit)

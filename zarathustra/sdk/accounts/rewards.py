@@ -46,7 +46,7 @@ class Reward:
             return f"{won}; it can be withdrawn {when}{condition}"
         if self.status == "returned":
             return f"{won} went back to the pool after a dispute"
-        return f"{won} is {self.status}; `zarathustra account withdraw` pays it out"
+        return f"{won} is {self.status}; `zarathustra account withdraw` (`account.withdraw()` in Python) pays it out"
 
 
 async def fetch_reward(

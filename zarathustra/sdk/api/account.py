@@ -22,7 +22,6 @@ from zarathustra.sdk.accounts.rewards import Reward, fetch_withheld_rewards, rel
 from zarathustra.sdk.accounts.sign_ins import begin_sign_in, find_class_profile, finish_sign_in
 from zarathustra.sdk.api.connection import Connection, run_sync
 from zarathustra.sdk.api.projects import ProjectHandle, parse_number, parse_recipient
-from zarathustra.sdk.api.python_callers import advising_python
 from zarathustra.sdk.competitions.entrant.joining import describe_sign_in, open_join_link
 from zarathustra.sdk.network.client import Client
 from zarathustra.sdk.network.config import NetworkFile, load_network_file
@@ -164,7 +163,6 @@ class Zarathustra(Connection):
         account._is_named = self._is_named
         return ProjectHandle(account, number)
 
-    @advising_python()
     def publish(
         self,
         folder: str | PathLike[str],

@@ -10,7 +10,6 @@ from zarathustra.core.reasons import Reason
 from zarathustra.sdk.accounts.new_account import create_account
 from zarathustra.sdk.accounts.profiles import Profile, read_password
 from zarathustra.sdk.accounts.sign_ins import has_switched_profile
-from zarathustra.sdk.api.python_callers import advising_python
 from zarathustra.sdk.network.client import Client, Reader, open_client, open_reader
 from zarathustra.sdk.network.config import Network, NetworkFile
 from zarathustra.sdk.submissions.retrying import Notice, log_notice
@@ -90,7 +89,7 @@ class Connection:
                 return await work(client, self._tickets)
 
         opened = self._door.open_client(self.settings) if self._door else open_client(self.settings, self._unlock())
-        with advising_python(), _default_torch_modes():
+        with _default_torch_modes():
             return run_cancellably(run_with_client())
 
     def _unlock(self) -> EcdsaSecretKey:
@@ -105,8 +104,8 @@ class Connection:
 
 
 def run_sync(work: Coroutine[Any, Any, T]) -> T:
-    """Run a coroutine that pays nothing, even in a notebook. Ctrl-C stops it, and its advice is worded for Python."""
-    with advising_python(), _default_torch_modes():
+    """Run a coroutine that pays nothing, even in a notebook. Ctrl-C stops it."""
+    with _default_torch_modes():
         return run_interruptibly(work)
 
 

@@ -1,14 +1,11 @@
-"""Shows the callers of the Python API what the command line shows its users: progress, warnings and advice."""
+"""Shows the callers of the Python API what the command line shows its users: progress and warnings."""
 
-from collections.abc import Callable, Iterator, Sequence
-from contextlib import contextmanager
-from functools import partial, wraps
+from collections.abc import Callable, Sequence
+from functools import wraps
 from typing import ParamSpec, Protocol, TypeVar
 
-from zarathustra.core.errors import ZarathustraError
-from zarathustra.core.formatting.python_advice import to_python
 from zarathustra.telemetry.status_line import reporting_progress
-from zarathustra.telemetry.user_warnings import reword_warnings, warn_user
+from zarathustra.telemetry.user_warnings import warn_user
 
 
 class HasWarnings(Protocol):
@@ -35,18 +32,3 @@ def reporting(step: str) -> Callable[[Callable[P, R]], Callable[P, R]]:
         return report
 
     return decorate
-
-
-@contextmanager
-def advising_python(*, in_competition: bool = False) -> Iterator[None]:
-    """Reword the warnings and the error of a block or a function with `to_python`."""
-    reword = partial(to_python, in_competition=in_competition)
-    try:
-        with reword_warnings(reword):
-            yield
-    except ZarathustraError as error:
-        error.message = reword(error.message)
-        error.args = (error.message,)
-        if notes := getattr(error, "__notes__", None):
-            error.__notes__ = [reword(note) for note in notes]
-        raise

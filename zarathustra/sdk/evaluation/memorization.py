@@ -70,7 +70,8 @@ def validate_memorization(recall: Recall) -> None:
     if recall.gain > MAX_GAIN:
         raise Invalid(
             Reason.BAD_EVALUATOR,
-            "models can memorize the public rows: hide a test set (`project init --holdout`), or add augmentation",
+            "models can memorize the public rows: hide a test set in a competition, with `holdout` (--holdout), or "
+            "add augmentation",
             known_rows=recall.seen_score,
             other_rows=recall.other_score,
         )

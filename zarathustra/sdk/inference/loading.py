@@ -105,7 +105,9 @@ def _parse_model_preprocessing(raw: bytes) -> Supervised | TextPreprocessing:
     if isinstance(parsed, PredictionFiles):
         why = "this competition's entries are predictions for its test rows, so it has no model for new data"
         raise Invalid(
-            Reason.BAD_SETTING, f"{why}: `project leaderboard` links to the winner's code once it is delivered"
+            Reason.BAD_SETTING,
+            f"{why}: `project leaderboard` (`project.fetch_leaderboards()` in Python) links to the winner's code "
+            "once it is delivered",
         )
     return parsed
 

@@ -83,7 +83,10 @@ async def send_payments(client: Client, project_id: ProjectId, plan: FreeEntryPl
             options = f"--entrants {plan.request.entrants}"
             if plan.is_top_up:
                 options += " --top-up"
-            advice = f"Run `zarathustra project pay-relayers {project_id} {options}`, which does not pay twice."
+            advice = (
+                f"Run `zarathustra project pay-relayers {project_id} {options}` (`project.pay_relayers` in Python), "
+                "which does not pay twice."
+            )
             notify(build_warning(f"{quote.url} {state}: {error.message}. {advice}"))
     if plan.is_top_up and len(paid) == len(chosen):
         for url in paid:

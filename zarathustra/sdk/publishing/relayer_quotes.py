@@ -41,9 +41,11 @@ class RelayerBudget:
 
     def __post_init__(self) -> None:
         if type(self.entrants) is not int or self.entrants < 1:
-            raise Invalid(Reason.BAD_ARGUMENT, "--entrants is a whole number, 1 or more")
+            raise Invalid(Reason.BAD_ARGUMENT, "`entrants` (--entrants) is a whole number, 1 or more")
         if self.max_price is not None and ETH.parse(str(self.max_price)) and not split_amount(str(self.max_price))[1]:
-            raise Invalid(Reason.BAD_ARGUMENT, "--max-relayer-price needs a unit, as in '0.2 ETH'")
+            raise Invalid(
+                Reason.BAD_ARGUMENT, "`max_relayer_price` (--max-relayer-price) needs a unit, as in '0.2 ETH'"
+            )
 
     def compute_limit(self, request: QuoteRequest) -> Wei:
         """Return the highest price that the owner accepts from one relayer."""
@@ -110,7 +112,10 @@ class FreeEntryPlan:
 
     def describe(self) -> str:
         """Say whether entering will be free to the end, what that costs, and how to pay relayers above the limit."""
-        advice = f" To change that, lower --entrants, wait for cheaper gas, or add\n{self.higher_limit}"
+        advice = (
+            " To change that, lower `entrants` (--entrants), wait for cheaper gas, or raise `max_relayer_price`:\n"
+            + self.higher_limit
+        )
         return self._describe_outcome() + (advice if self.higher_limit else "")
 
     def _describe_outcome(self) -> str:
@@ -126,8 +131,9 @@ class FreeEntryPlan:
                 risk += " Relayers have no time to score more. Fewer or shorter test rows would admit more entrants."
             elif entrants < self.request.entrants:
                 risk += (
-                    " Further entrants depend on the relayers' daily budgets, unless you raise --max-relayer-price"
-                    " or run `project pay-relayers --top-up` later."
+                    " Further entrants depend on the relayers' daily budgets, unless you raise `max_relayer_price` "
+                    "(--max-relayer-price) or run `project pay-relayers --top-up` "
+                    "(`project.pay_relayers(top_up=True)` in Python) later."
                 )
             return f"Entry is free to the end{cost}.{risk}"
         loss = "need ETH for gas, and the bond to claim" if self.request.prize else "get no rank"
@@ -136,8 +142,8 @@ class FreeEntryPlan:
         if self.has_only_outdated_relayers:
             return f"Entry is not free, because the network's relayers are too old for this project. Entrants {loss}."
         return (
-            f"Entry may not be free to the end, because no relayer is paid. Entrants who are turned away {loss}, until "
-            "you run `project pay-relayers`."
+            f"Entry may not be free to the end, because no relayer is paid. Entrants who are turned away {loss}, "
+            "until you run `project pay-relayers` (`project.pay_relayers()` in Python)."
         )
 
 

@@ -176,10 +176,16 @@ def _describe_risk(risk: Risk, situation: Situation, project_id: ProjectId, fail
             return f"this model was {verdict} when operators scored it, and would lose its bond"
         case Risk.FAILS_DRY_RUN:
             why = f"your model is {situation.dry_run.name} in a dry run against {champion}, and would lose its bond"
-            return f"{why}. Get the champion with `zarathustra project pull {project_id} FOLDER`, and train on"
+            return (
+                f"{why}. Get the champion with `zarathustra project pull {project_id} FOLDER` (`project.pull_to(…)` "
+                "in Python), and train on"
+            )
         case Risk.UNTRIED:
             cause = f" ({failure})" if failure else ""
-            advice = f"`zarathustra submission dry-run {project_id} FILE` shows for free whether it would lose its bond"
+            advice = (
+                f"`zarathustra submission dry-run {project_id} FILE` (`project.dry_run(…)` in Python) shows for free "
+                "whether it would lose its bond"
+            )
             return f"your model was not tried against {champion}{cause}. {advice}"
         case Risk.CAPPED:
             return "another model has won meanwhile, and the cap would now take half of your reward or more"

@@ -177,7 +177,7 @@ def _require_weights_only(model: Any, content: bytes) -> None:
     elif found not in WHOLE_MODELS.values():
         return
     why = "this project has a fixed architecture, so it takes only weights for the network in its architecture.json"
-    raise Invalid(Reason.BAD_SHAPE, f"found {found}, but {why}: `project pull` downloads a script that trains them")
+    raise Invalid(Reason.BAD_SHAPE, f"found {found}, but {why}: the pulled project's train.py trains them")
 
 
 async def _fetch_base(reader: Reader, project_id: ProjectId) -> bytes:

@@ -89,7 +89,8 @@ class Extender:
             self._is_exhausted = True
             text = (
                 f"the limit of {limit} paid tasks is reached, and the submission expires if its last task gets no "
-                f"verdict; `zarathustra submission extend {self._place[0]} {self._place[1]}` pays for more"
+                f"verdict; `zarathustra submission extend {self._place[0]} {self._place[1]}` (`submission.extend()` "
+                "in Python) pays for more"
             )
             self._notify(Notice("last task", text))
             return
@@ -143,7 +144,10 @@ async def extend(
     rule = f"each bond of {bond} allows {TASKS_PER_BOND} paid evaluations of a claim"
     if needs_bond := await reader.holdout.fetch_needs_bond(project_id):
         if not may_add_bond or tasks > TASKS_PER_BOND:
-            raise Invalid(Reason.BAD_ARGUMENT, f"{rule}: use --add-bond, with at most that many --tasks")
+            raise Invalid(
+                Reason.BAD_ARGUMENT,
+                f"{rule}: use `add_bond=True` (--add-bond), with at most that many `tasks` (--tasks)",
+            )
         holdout = require_holdout(reader.deployment, project_id).address
         await client.holdout.add_bond(
             project_id, value=await prepare_payment(client, project.token, project.bond, to=holdout)
@@ -153,6 +157,8 @@ async def extend(
         await client.market.extend(project_id, index, tasks, project.token, project.fee)
     except Invalid as error:
         if error.details.get("error") == "BondNeeded":
-            raise Invalid(Reason.BAD_ARGUMENT, f"{rule}: buy fewer now, and the rest with --add-bond") from error
+            raise Invalid(
+                Reason.BAD_ARGUMENT, f"{rule}: buy fewer now, and the rest with `add_bond=True` (--add-bond)"
+            ) from error
         raise
     return f"{token.format(amount)} and a further bond of {bond}" if needs_bond else token.format(amount)

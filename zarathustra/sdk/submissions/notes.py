@@ -20,7 +20,9 @@ from zarathustra.sdk.submissions.retrying import Notice, Notify, build_warning, 
 from zarathustra.sdk.submissions.tickets import Ticket, TicketFolder
 from zarathustra.signing.account_secret import require_no_secret
 
-NAME_HINT: Final = "`zarathustra account set-name NAME` puts your name beside your wins"
+NAME_HINT: Final = (
+    "`zarathustra account set-name NAME` (`account.set_name(…)` in Python) puts your name beside your wins"
+)
 
 
 def save_note(tickets: TicketFolder, ticket: Ticket, text: str, notify: Notify) -> None:

@@ -13,7 +13,6 @@ from zarathustra.core.competition import Competition, TaskKind
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.events import SubmissionCommitted, SubmissionSettled, TaskOpened, TaskSubmitted
 from zarathustra.core.formatting.explanations import explain_baseline, explain_outcome
-from zarathustra.core.formatting.python_advice import to_python
 from zarathustra.core.formatting.rows import format_rows
 from zarathustra.core.outcomes import Outcome
 from zarathustra.core.project import Submission
@@ -75,7 +74,7 @@ class Progress:
             rows["reward"] = str(self.reward)
         if self.lost_bond:
             rows["bond lost"] = self.lost_bond
-        return format_rows({label: to_python(text, in_competition=self.is_claim) for label, text in rows.items()})
+        return format_rows(rows)
 
     @property
     def status(self) -> str:

@@ -10,7 +10,6 @@ from zarathustra.core.errors import Invalid, ZarathustraError
 from zarathustra.sdk.network.polling import POLL_SECONDS
 from zarathustra.telemetry.log import get_logger
 from zarathustra.telemetry.status_line import clear_status_line
-from zarathustra.telemetry.user_warnings import word_for_caller
 
 PERMANENT_REVERTS: Final = frozenset({"RevealTooLate", "WrongCommitment", "NotContributor", "BadSignature"})
 
@@ -33,7 +32,7 @@ Notify = Callable[[Notice], None]
 def log_notice(notice: Notice) -> None:
     """Log a notice as a warning, so that scripts and notebooks show it by default."""
     clear_status_line()
-    get_logger().warning(word_for_caller(f"{notice.label.capitalize()}: {notice.text}"))
+    get_logger().warning(f"{notice.label.capitalize()}: {notice.text}")
 
 
 def skip_repeats(notify: Notify) -> Notify:

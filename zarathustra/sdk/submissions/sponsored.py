@@ -85,7 +85,7 @@ async def prepare_entry(
     else:
         attempts = await fetch_attempts(client, await create_ticket(client, project_id, cid))
         if attempts.pending is not None:
-            why = f"this model is already submission {attempts.pending}: continue it with `submission submit`"
+            why = f"this model is already submission {attempts.pending}: submit it again to continue"
             raise Invalid(Reason.WRONG_PHASE, why)
         await ChampionCheck(client.reader, tickets, log_notice, force=force, confirm=confirm).run(parameters, attempts)
         ticket = attempts.ticket

@@ -179,7 +179,7 @@ def open_downloaded_rows(folder: Path, published: Mapping[str, Array], hosted: H
 
 
 def describe_pull(hosted: HostedRows) -> str:
-    return f"To download {hosted.describe()} from the host's server, repeat `project pull` with `--all-rows`."
+    return f"To download {hosted.describe()} from the host's server, pull again with `all_rows=True` (--all-rows)."
 
 
 def _require_layout(path: Path, rows: int, published: Mapping[str, Array]) -> None:

@@ -117,7 +117,7 @@ async def test_refused_entrant_is_told_to_pay_and_does_so_by_default_once_it_has
         await entrants.enter(0, GOOD)
         with pytest.raises(Invalid) as refused:
             await entrants.enter(1, BEST)
-        assert "add --pay" in refused.value.__notes__[0]
+        assert "add `free=False` (--pay)" in refused.value.__notes__[0]
         await entrants.fund(1, ETHER)
         assert (await entrants.enter(1, BEST)).relayer == ""
 

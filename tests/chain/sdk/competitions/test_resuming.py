@@ -396,7 +396,7 @@ async def test_seventh_paid_task_needs_a_further_bond_and_the_thirteenth_needs_c
     with pytest.raises(Invalid, match="buy fewer now"):
         await extend(client, 1, 2, 7)
     await extend(client, 1, 2, 6)
-    with pytest.raises(Invalid, match="use --add-bond"):
+    with pytest.raises(Invalid, match="use `add_bond=True`"):
         await extend(client, 1, 2, 1)
     for task in range(1, 18):
         await expire_task(contest)

@@ -96,7 +96,7 @@ async def test_missing_score_is_reported_and_a_late_one_counts(machine, monkeypa
 async def test_machine_without_the_wallet_leaves_its_entry_or_is_refused(machine, monkeypatch):
     with monkeypatch.context() as patches:
         lose_views(patches, registration)
-        with pytest.raises(Invalid, match="Add --pay-to"):
+        with pytest.raises(Invalid, match="Add `pay_to`"):
             await machine.enter(0, BEST)
     assert await gets_slot(machine, BEST)
     assert (await machine.resume(0)).is_held
@@ -126,7 +126,7 @@ async def test_unencrypted_entry_is_stored_before_it_takes_a_slot(machine):
 @pytest.mark.parametrize("machine", [(CLASS, {})], indirect=True)
 async def test_private_entry_replaces_a_students_stored_one_only_on_request(machine):
     fetch_list = partial(fetch_entry_list, machine.open(0).reader, 1, machine.open(0).address)
-    with pytest.raises(Invalid, match="Leave out --hide-scores"):
+    with pytest.raises(Invalid, match="Leave out `private=True`"):
         await machine.enter(0, BEST, is_private=True)
     assert "not stored" not in repr(await fetch_list())
     assert await gets_slot(machine, BEST, is_private=True, is_free=False)

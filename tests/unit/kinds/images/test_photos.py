@@ -146,7 +146,7 @@ def test_fixed_architecture_keeps_its_small_scaled_images(tmp_path: Path) -> Non
 
 
 def test_size_beyond_the_limit_points_to_predictions() -> None:
-    with pytest.raises(Invalid, match=r"8 to 208 pixels\. For larger photos, use --predictions"):
+    with pytest.raises(Invalid, match=r"8 to 208 pixels\. For larger photos, use `predictions=True`"):
         replace(OPTIONS, image_size=224)
 
 

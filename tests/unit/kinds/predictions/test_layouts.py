@@ -126,7 +126,7 @@ def test_dropped_text_suggests_predictions_and_causes_no_duplicates(copies):
     table = pd.concat([table, table[: 60 * (copies - 1)]])
     told = " ".join(build_competition(table.assign(RowId=[f"r{n}" for n in range(len(table))]), MODELS).warnings)
     assert "in 'cabin' is left out" in told
-    assert "add --predictions" in told
+    assert "add `predictions=True` (--predictions)" in told
     assert ("duplicates" in told) == (copies == 2)
 
 

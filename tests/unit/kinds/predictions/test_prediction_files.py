@@ -393,9 +393,9 @@ def test_test_files_sorted_into_class_folders_are_reported(tmp_path):
         (make_solution(y=np.append(NUMBERS[1:], np.nan)), {}, "line 800: 'y' is empty"),
         (make_solution().assign(id=lambda rows: rows["id"].clip(upper=100_400)), {}, "line 702: .* on line 701"),
         (make_solution(y=BINARY, Usage="Secret"), {}, "line 1: 'Usage' is 'secret'"),
-        (make_solution(y=BINARY, note="x"), {}, "name one with --target"),
+        (make_solution(y=BINARY, note="x"), {}, "name one with `target`"),
         (make_solution(), {"id_column": "key"}, "no column 'key'"),
-        (make_solution(), {"links": [DataLink("https://example.org/a", "12")]}, "--link needs"),
+        (make_solution(), {"links": [DataLink("https://example.org/a", "12")]}, "`links` .* needs"),
         (make_solution(y=BINARY, w=-CHANCES), {"weight": "w"}, "must not be negative"),
     ],
 )

@@ -85,8 +85,8 @@ def test_solution_takes_its_decimal_mark_from_the_training_table(tmp_path):
     ("spoil", "advice", "remedy"),
     [
         (lambda rows: pd.concat([rows, rows[:400]]), "duplicates of training rows", {"group": "x"}),
-        (lambda rows: rows.assign(cents=100 * rows.y), "Remove it with --drop", {"dropped": ["cents"]}),
-        (lambda rows: rows.sort_values("y").assign(id=range(900)), "remove them with --drop", {"dropped": ["id"]}),
+        (lambda rows: rows.assign(cents=100 * rows.y), "Remove it with `drop`", {"dropped": ["cents"]}),
+        (lambda rows: rows.sort_values("y").assign(id=range(900)), "remove them with `drop`", {"dropped": ["id"]}),
     ],
 )
 def test_leak_warning_names_a_remedy_that_works(spoil, advice, remedy):

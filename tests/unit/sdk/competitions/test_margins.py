@@ -58,7 +58,7 @@ def test_small_test_set_gets_a_warning_with_the_remedies_instead_of_a_margin() -
 
     assert public.prize.min_gain == invited.prize.min_gain == 1
     assert "% of your 2 ETH" in public.warnings[0]
-    assert "hide more rows, or use --metric log-loss, or limit entries with --invited" in public.warnings[0]
+    assert "more rows, or use `metric='log-loss'` (--metric log-loss), or limit entries with" in public.warnings[0]
     assert "an invited entrant can win 1 ETH" in invited.warnings[0]
 
 

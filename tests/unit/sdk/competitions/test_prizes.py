@@ -76,12 +76,12 @@ def test_init_explains_the_offer_and_its_risks(table: Path, tmp_path: Path) -> N
         (["--prize", "0 ETH"], "more than 0"),
         (["--prize", "5000 USDC"], "needs a network"),
         (["--guaranteed", "0.5"], "--guaranteed needs a --prize"),
-        (["--prize", "2 ETH", "--guaranteed", "50"], "--guaranteed is a share"),
-        (["--prize", "2 ETH", "--guaranteed", "nan"], "--guaranteed is a share"),
-        (["--prize", "2 ETH", "--full-gain", "0"], "--full-gain is a share"),
-        (["--entries", "2"], "--entries needs --invited"),
-        (["--invited", "--entries", "3"], "--entries is 1 or 2"),
-        (["--licence", " "], "--licence is a short name"),
+        (["--prize", "2 ETH", "--guaranteed", "50"], "(--guaranteed) is a share"),
+        (["--prize", "2 ETH", "--guaranteed", "nan"], "(--guaranteed) is a share"),
+        (["--prize", "2 ETH", "--full-gain", "0"], "(--full-gain) is a share"),
+        (["--entries", "2"], "(--entries) needs `invited=True` (--invited)"),
+        (["--invited", "--entries", "3"], "(--entries) is 1 or 2"),
+        (["--licence", " "], "(--licence) is a short name"),
     ],
 )
 def test_bad_prize_options_are_rejected_before_anything_is_written(table: Path, tmp_path: Path, arguments, why) -> None:

@@ -103,7 +103,7 @@ def build_competition(data: Path | Any, options: Options) -> Draft:
     if options.takes_predictions:
         return build_draft(build_prediction_parts(data, options), options)
     if options.holdout == 1:
-        raise Invalid(Reason.BAD_SETTING, "--holdout must be less than 1, to leave rows for training")
+        raise Invalid(Reason.BAD_SETTING, "`holdout` (--holdout) must be less than 1, to leave rows for training")
     if isinstance(data, Path):
         options.progress(f"reading {data.name}")
         if options.target is None and not data.is_dir() and (options.tokenizer or is_text_file(data)):

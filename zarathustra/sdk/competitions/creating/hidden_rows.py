@@ -90,7 +90,7 @@ def check_test_set(
     return [
         *warnings,
         f"{duplicates / rows:.0%} of the hidden rows are duplicates of training rows, so memorizing earns a gain. "
-        "Unless new data repeats rows as often, remove the duplicates or use --group.",
+        "Unless new data repeats rows as often, remove the duplicates or use `group` (--group).",
     ]
 
 

@@ -78,7 +78,9 @@ def lay_out_within_limits(table: Table, keys: Array | None, options: Options) ->
     )
     table, labels = replace(table, notes=notes), table.columns[table.target][rows]
     if others and (options.has_classes or labels.dtype == object):
-        raise Invalid(Reason.BAD_SETTING, "several targets must all be numeric: to predict classes, name one --target")
+        raise Invalid(
+            Reason.BAD_SETTING, "several targets must all be numeric: to predict classes, name one `target` (--target)"
+        )
     has_classes = not others and is_classification(table, forced=options.has_classes)
     classes = match_categories(list_categories(labels), labels) if has_classes else None
     options, most = replace(options, other_targets=others, weight=weight, has_classes=has_classes), MAX_ROWS

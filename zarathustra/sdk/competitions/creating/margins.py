@@ -66,8 +66,8 @@ def warn_about_bots(luck: Micro, prize: GuaranteedPrize, measure: Measure, token
     """Say what a bot would take from an open competition whose margin is below `luck`, and what helps."""
     remedies = {
         "hide more rows": not is_by_time,  # the level of the test period stays a single random number
-        "use --metric log-loss": get_metric(measure.metric).uses_top_class,
-        "limit entries with --invited": True,
+        "use `metric='log-loss'` (--metric log-loss)": get_metric(measure.metric).uses_top_class,
+        "limit entries with `invited=True` (--invited)": True,
     }
     margin = "No margin is set, because one this large would stop honest entrants too."
     if prize.min_gain > ANY_GAIN:

@@ -141,7 +141,10 @@ class _Picker:
             return await self._find_listed(int(name))
         matches = [ticket for ticket in self.tickets if ticket.parameters_cid.startswith(name)]
         if len(matches) != 1:
-            why = f"{len(matches)} of your entries start with {name!r}; `submission choose PROJECT` lists their CIDs"
+            why = (
+                f"{len(matches)} of your entries start with {name!r}; `submission choose PROJECT` "
+                "(`project.list_entries()` in Python) lists their CIDs"
+            )
             raise Invalid(Reason.NOT_FOUND, why).with_own_remedy()
         return matches[0].commitment
 
@@ -151,7 +154,10 @@ class _Picker:
         if listed.warnings:
             raise Retry(Reason.RELAYER_FAILED, f"name the entry by its CID, because {listed.warnings[0]}")
         if not 0 < number <= len(listed):
-            why = f"you have no entry {number}; `submission list` numbers your entries"
+            why = (
+                f"you have no entry {number}; `submission list` (`project.list_entries()` in Python) numbers your "
+                "entries"
+            )
             raise Invalid(Reason.NOT_FOUND, why).with_own_remedy()
         entry = listed[number - 1]
         commitment = bytes.fromhex(entry.commitment[2:])

@@ -304,7 +304,12 @@ class Entrant:
             return best
         if entries.competition.phase is Phase.CLAIMS and other[1].gain_lower_bound < best[1].gain_lower_bound:
             text = f"Your best entry on the test set, {best[0].parameters_cid}, does not count at the relayers."
-            self._notify(build_warning(f"{text} `submission resume --pay` claims with it, for your own bond and gas."))
+            self._notify(
+                build_warning(
+                    f"{text} `submission resume --pay` (`project.resume(free=False)` in Python) claims with it, for "
+                    "your own bond and gas."
+                )
+            )
         return other
 
     async def _take_due_step(self, entries: Entries, position: Position) -> bool:
@@ -344,7 +349,10 @@ class Entrant:
         # The market or its token is paused, it has too few operators, or the RPC node lags.
         await self._get_claimant(position).prolong_if_due()
         if position.stage is Stage.REFUNDABLE:
-            text = f"If the token has blocked your account, run `submission refund {self._project_id} --to ADDRESS`."
+            text = (
+                f"If the token has blocked your account, run `submission refund {self._project_id} --to ADDRESS` "
+                "(`project.refund(to=…)` in Python)."
+            )
             self._notify(build_warning(text))
         what = "the entry" if position.stage.is_bond_at_risk else "the transaction"
         raise Retry(Reason.REVERTED, f"the market cannot take {what} now", **error.details) from error
@@ -382,7 +390,11 @@ class Entrant:
                 await self._relay.report_score(*best)
         except ZarathustraError as error:
             self._is_reported = isinstance(error, Invalid)
-            advice = "" if self._is_reported else " Run `zarathustra submission resume` again later."
+            advice = (
+                ""
+                if self._is_reported
+                else " Run `zarathustra submission resume` (`project.resume()` in Python) again later."
+            )
             self._notify(build_warning(f"Your score is not in the final ranking: {error.message}.{advice}"))
 
     async def _warn(self, entries: Entries, position: Position) -> None:
@@ -407,7 +419,10 @@ class Entrant:
             and not entries.claimed
             and await has_capable_relayer(reader, self._project_id)
         ):
-            funds += " `submission resume --free` asks a relayer to lend you the bond."
+            funds += (
+                " `submission resume --free` (`project.resume(free=True)` in Python) asks a relayer to lend you the "
+                "bond."
+            )
         warnings = [funds, await fetch_registration_warning(reader, self._folder, account, entries)]
         if entries.competition.phase in BEFORE_CLAIMS_CLOSE - {Phase.CLAIMS}:  # later, it is an error
             missing = [one for one in entries.unclaimed if not self._models.has_model(one)]

@@ -1,14 +1,13 @@
 """Lists an account's entries in competitions from the relayers and the chain, so that no local file is needed."""
 
 from collections.abc import Collection, Iterator, Mapping, Sequence
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, replace
 from functools import partial
 from typing import Final
 
 from zarathustra.chain.events.search import EventSearch
 from zarathustra.core.competition import Competition, Phase
 from zarathustra.core.errors import Invalid, Retry, ZarathustraError
-from zarathustra.core.formatting.python_advice import to_python
 from zarathustra.core.project import MAX_PROJECT
 from zarathustra.core.types import Address, ProjectId
 from zarathustra.formats.measures import Measure, format_number
@@ -25,8 +24,8 @@ from zarathustra.sdk.projects.winners import find_winner
 
 MAX_COMPETITIONS: Final = 20  # the latest of each relayer, which could name any number
 NOT_STORED: Final = (
-    "not stored: no relayer reports having the entry, so it counts only if you run `submission resume` while claims "
-    "are open. If a submission was interrupted, repeat it."
+    "not stored: no relayer reports having the entry, so it counts only if you run `submission resume` "
+    "(`project.resume()` in Python) while claims are open. If a submission was interrupted, repeat it."
 )
 
 
@@ -41,7 +40,6 @@ class EntryList:
         warnings: Why entries, notes or scores may be missing.
         is_over: Whether the competition has ended.
         prize: The formatted amount that the account has won, if it has.
-        is_for_python: Whether the printed advice names Python calls instead of commands.
     """
 
     project_id: ProjectId
@@ -51,7 +49,6 @@ class EntryList:
     warnings: tuple[str, ...] = ()
     is_over: bool = False
     prize: str = ""
-    is_for_python: bool = field(default=False, compare=False)
 
     def __iter__(self) -> Iterator[ListedEntry]:
         return iter(self.entries)
@@ -70,8 +67,6 @@ class EntryList:
         names = "#", "submitted (UTC)", f"public {name}", "test set", "status", "note"
         table = format_table(names, [*map(self._describe, self.entries)], total=len(self.entries))
         legend = [NOT_STORED] if any(map(self._needs_author, self.entries)) else []
-        if self.is_for_python:
-            legend = [to_python(text, in_competition=True) for text in legend]
         if self.prize:
             legend.append(f"This account won the prize of {self.prize}.")
         return "\n".join([title, table, *legend, *(f"warning: {text}" for text in self.warnings)])

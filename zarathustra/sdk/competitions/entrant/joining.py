@@ -39,7 +39,10 @@ async def open_join_link(client: Client, tickets: TicketFolder, code: JoinCode) 
     """Check a link, whose account the client has, and save its code for the first entry. Raises Invalid if unusable."""
     reader, project_id = client.reader, code.project_id
     if (await reader.market.fetch_stored_project(project_id)).max_reward:
-        why = "this competition has a prize, and its host knows the link's key: use --join CODE with your own account"
+        why = (
+            "this competition has a prize, and its host knows the link's key: use `join` (--join CODE) with your own "
+            "account"
+        )
         raise Invalid(Reason.BAD_ARGUMENT, why)
     if code.address in await fetch_revoked_accounts(reader, project_id):
         raise Invalid(Reason.BAD_KEY, Refusal.REVOKED.text)
@@ -138,7 +141,9 @@ async def fetch_admission(client: Client, project_id: ProjectId, join_code: str)
         return None
     if not join_code:
         why = f"project {project_id} is by invitation, and you are not signed in to it"
-        raise Invalid(Reason.BAD_ARGUMENT, f"{why}. With a join link, {OPEN_LINK}. With a join code, add --join CODE")
+        raise Invalid(
+            Reason.BAD_ARGUMENT, f"{why}. With a join link, {OPEN_LINK}. With a join code, add `join` (--join CODE)"
+        )
     code = _parse_code_for(project_id, join_code)
     domain = Domain(reader.deployment.chain_id, require_holdout(reader.deployment, project_id).address)
     admission = sign_admission(domain, code, client.address)

@@ -206,7 +206,7 @@ class Leaver:
             text = (
                 f"{', '.join(lost) or 'an entry from another machine'}, which no longer counts. Relayers keep "
                 f"{describe_counting(KEPT_PER_ACCOUNT, counts_best=self.preferences.counts_best)}, unless you pick "
-                "others with `submission choose`."
+                "others with `submission choose` (`project.choose(…)` in Python)."
             )
             self.notify(Notice("replaces", text, {"replaced": lost}))
 
@@ -221,7 +221,9 @@ def _compute_min_sequence(view: RelayerView, ticket: Ticket, commitment: bytes, 
 
 
 def build_uncounted_warning(why: str) -> Notice:
-    warning = build_warning(f"This entry does not count, because {why}. `submission choose` changes that.")
+    warning = build_warning(
+        f"This entry does not count, because {why}. `submission choose` (`project.choose(…)` in Python) changes that."
+    )
     return replace(warning, facts={"counts": False})
 
 

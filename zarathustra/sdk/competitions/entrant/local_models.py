@@ -108,7 +108,7 @@ def is_intact(ticket: Ticket, path: Path) -> bool:
 
 
 def build_missing_model_error(ticket: Ticket) -> Invalid:
-    message = "a registered entry is missing or damaged: run `submission submit` again with the same file"
+    message = "a registered entry is missing or damaged: submit the same file again"
     return Invalid(Reason.BAD_TICKET, message, project_id=ticket.project_id, parameters_cid=ticket.parameters_cid)
 
 

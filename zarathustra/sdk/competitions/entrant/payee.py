@@ -116,7 +116,7 @@ class PrizeWallet:
             if preferences.is_changing_payee or is_outdated:
                 await self.confirm(may_pay=not preferences.is_free, should_wait=False)
         except ZarathustraError as error:
-            self.notify(build_warning(f"Submit your entry again with --pay-to, because {error.message}."))
+            self.notify(build_warning(f"Submit your entry again with `pay_to` (--pay-to), because {error.message}."))
 
     async def fetch_in_force(self) -> WalletsInForce:
         """Ask the chain and the relayers where a prize would go now. The wallet saved here may have reached neither."""
@@ -148,7 +148,8 @@ class PrizeWallet:
             return competition.phase.is_over
         winner = (await holdout.fetch_claim(self.project_id, competition.best)).author
         if winner == account and (credited := (await self._fetch_current()).address) != wallet:
-            where = "your account; see `account withdraw --to`" if credited == account else format_address(credited)
+            own = "your account; see `account withdraw --to` (`account.withdraw(to=…)` in Python)"
+            where = own if credited == account else format_address(credited)
             raise Invalid(Reason.WRONG_PHASE, f"too late to name a wallet: the prize was credited to {where}")
         return True
 
@@ -230,7 +231,9 @@ class PrizeWallet:
 
 def _announce(payee: Payee) -> Notice:
     """Name the wallet that is being sent, because the command that saved it may have been aborted."""
-    return Notice("sets wallet", f"{format_address(payee.address)}, your latest --pay-to", {"pay_to": payee.address})
+    return Notice(
+        "sets wallet", f"{format_address(payee.address)}, your latest choice of wallet", {"pay_to": payee.address}
+    )
 
 
 def needs_withdrawal(client: Client, project_id: ProjectId) -> bool:

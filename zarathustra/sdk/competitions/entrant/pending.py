@@ -15,7 +15,7 @@ from zarathustra.sdk.submissions.tickets import TicketFolder
 
 UNFINISHED_ENTRY: Final = (
     "Your previous submission has not finished. Unless that command is still running, submit its file again, because "
-    "`submission resume` will no longer continue it."
+    "resuming will no longer continue it."
 )
 
 

@@ -22,7 +22,6 @@ from zarathustra.core.formatting.competitions import (
     explain_provisional_entry,
     explain_stage,
 )
-from zarathustra.core.formatting.python_advice import to_python
 from zarathustra.core.formatting.rows import format_rows
 from zarathustra.core.outcomes import Code
 from zarathustra.core.project import SubmissionStatus
@@ -68,7 +67,6 @@ class Position:
         host_grades: Whether this is a class whose host can read and grade your entry after the deadline.
         is_private: Whether this is a class in which all your entries that count are private, and so get no grade.
         is_collected: Whether you have won, and the prize has been withdrawn already.
-        is_for_python: Whether `status` names Python calls instead of commands.
     """
 
     project_id: ProjectId
@@ -93,7 +91,6 @@ class Position:
     host_grades: bool = False
     is_private: bool = False
     is_collected: bool = False
-    is_for_python: bool = field(default=False, compare=False)
 
     def __repr__(self) -> str:
         rows, show = {"project": str(self.project_id)}, self.measure.format_score
@@ -119,9 +116,6 @@ class Position:
     @property
     def status(self) -> str:
         """Your stage in words, with what you have to do next and by when."""
-        return to_python(self._explain(), in_competition=True) if self.is_for_python else self._explain()
-
-    def _explain(self) -> str:
         amount = self.currency.format(self.reward) if self.reward and self.currency else ""
         if self.is_collected:
             return explain_collected_prize(self.project_id, amount, self.payee)
@@ -144,7 +138,6 @@ class Position:
 
 async def add_units(reader: Reader, position: Position) -> Position:
     """Return a position for a Python caller, with its metric and token. An outage must not hide the position."""
-    position = replace(position, is_for_python=True)
     with suppress(Retry):
         position = replace(position, measure=await fetch_measure(reader, position.project_id))
         project = await reader.market.fetch_stored_project(position.project_id)

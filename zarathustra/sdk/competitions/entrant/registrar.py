@@ -42,20 +42,22 @@ FAILOVER_SECONDS: Final = 90.0  # for a registration to be mined, before the nex
 CHOICE_ATTEMPTS: Final = 4
 QUEUE_SECONDS: Final = 30.0  # to wait for another machine's choice; short, because a relayer can pretend to have one
 NOT_STORED: Final = (
-    "This entry does not count, and your earlier ones still do. Run this again. To register it although no relayer has "
-    "it, use --pay without --pay-to."
+    "This entry does not count, and your earlier ones still do. Run this again. To register it although no relayer "
+    "has it, use `free=False` (--pay) without `pay_to` (--pay-to)."
 )
 UNKNOWN_ENTRY: Final = (
     "a relayer did not respond, so this entry could replace your best or picked one. Run this again, pick an entry "
-    "with `submission choose`, or use --pay without --pay-to"
+    "with `submission choose` (`project.choose(…)` in Python), or use `free=False` (--pay) without `pay_to` "
+    "(--pay-to)"
 )
 NEEDS_WALLET: Final = (
-    "this entry would replace one that relayers claim for you. Add --pay-to WALLET to leave it with them too "
-    "(--leave-with-relayer where they cannot take it encrypted), or --pay to claim with it yourself"
+    "this entry would replace one that relayers claim for you. Add `pay_to` (--pay-to WALLET) to leave it with them "
+    "too, or `leave_with_relayer` (--leave-with-relayer) where they cannot take it encrypted. Use `free=False` "
+    "(--pay) to claim with it yourself"
 )
 NEEDS_RETURN: Final = (
     "this entry would replace one that relayers score for you, and they do not get a private one. Leave out "
-    "--hide-scores, or add --pay and come back with it after the release"
+    "`private=True` (--hide-scores), or add `free=False` (--pay) and come back with it after the release"
 )
 SIGNED_CHOICE: Final = (
     "A relayer could still register what you have signed, in place of any earlier entries. Repeat the command until it "
@@ -348,7 +350,9 @@ class Registrar:
         failure = choose_error(errors)
         if failure.reason is not Reason.WRONG_PHASE:
             address = format_address(self._client.address)
-            failure.add_note(f"To enter without a relayer, send a little ETH to {address}, and add --pay.")
+            failure.add_note(
+                f"To enter without a relayer, send a little ETH to {address}, and add `free=False` (--pay)."
+            )
         raise failure
 
     async def _confirm(self, relayer: RelayerClient, is_done: Condition, *, is_last: bool) -> None:

@@ -48,12 +48,13 @@ TRUST_WARNING: Final = (
     "ordinary competition could."
 )
 CANNOT_ENCRYPT: Final = (
-    "This competition was published without a release key, so it takes no encrypted entries. You must come back after "
-    "the deadline, or trust one relayer with the unencrypted entry by using --leave-with-relayer."
+    "This competition was published without a release key, so it takes no encrypted entries. You must come back "
+    "after the deadline, or trust one relayer with the unencrypted entry by using `leave_with_relayer` "
+    "(--leave-with-relayer)."
 )
-CHANGE_WALLET: Final = "To set the wallet, resubmit the file of an entry that counts, with --pay-to."
+CHANGE_WALLET: Final = "To set the wallet, resubmit the file of an entry that counts, with `pay_to` (--pay-to)."
 UNSENT_WALLET: Final = (
-    "Your new --pay-to is not confirmed. It stays saved on this machine, so a later command here may still send it."
+    "Your new wallet is not confirmed. It stays saved on this machine, so a later command here may still send it."
 )
 
 
@@ -81,7 +82,10 @@ class EntryOptions:
 
     def __post_init__(self) -> None:
         if self.pay_to is not None and not self.must_encrypt and self.is_free is False:
-            raise Invalid(Reason.BAD_ARGUMENT, "--leave-with-relayer and --pay cannot be combined")
+            raise Invalid(
+                Reason.BAD_ARGUMENT,
+                "`leave_with_relayer` (--leave-with-relayer) and `free=False` (--pay) cannot be combined",
+            )
         if "://" in (self.join_code or ""):
             raise Invalid(Reason.BAD_ARGUMENT, f"a join link is an account, not a code: {OPEN_LINK}")
         validate_name(self.name or "")
@@ -90,7 +94,10 @@ class EntryOptions:
     def encrypt_for(self, wallet: Address | None) -> "EntryOptions":
         """Return these options with `--pay-to WALLET`, if a wallet is given."""
         if wallet is not None and self.pay_to is not None:
-            raise Invalid(Reason.BAD_ARGUMENT, "--pay-to and --leave-with-relayer cannot be combined")
+            raise Invalid(
+                Reason.BAD_ARGUMENT,
+                "`pay_to` (--pay-to) and `leave_with_relayer` (--leave-with-relayer) cannot be combined",
+            )
         return self if wallet is None else replace(self, pay_to=wallet, must_encrypt=True)
 
     def require_defaults(self, project_id: ProjectId) -> None:
@@ -210,7 +217,9 @@ class _EntrySteps:
             saved = self._file.load().join_code
             await validate_join_code(self._client, self._project_id, options.join_code, saved=saved)
         elif options.join_code:
-            raise Invalid(Reason.BAD_ARGUMENT, f"project {self._project_id} is open to everybody, so leave out --join")
+            raise Invalid(
+                Reason.BAD_ARGUMENT, f"project {self._project_id} is open to everybody, so leave out `join` (--join)"
+            )
 
     @asynccontextmanager
     async def explain_wallet_on_error(self) -> AsyncIterator[None]:
@@ -352,7 +361,7 @@ async def leave_models(
     except ZarathustraError as error:
         error.add_note(
             "Your entry is registered, but no relayer has it. Run this again, or come back after the deadline for "
-            "`submission resume --wait`."
+            "`submission resume --wait` (`project.resume(wait=True)` in Python)."
         )
         raise
     return tuple(view.url for view in holders)

@@ -226,8 +226,9 @@ class Relay:
             return False
         if await needs_relayer(self._client):
             text = (
-                f"the relayer has not revealed your entry. Send ETH for gas to {format_address(self._client.address)}, "
-                f"and run `zarathustra submission resume` before {format_date(until)}."
+                "the relayer has not revealed your entry. Send ETH for gas to "
+                f"{format_address(self._client.address)}, and run `zarathustra submission resume` (`project.resume()` "
+                f"in Python) before {format_date(until)}."
             )
             raise Retry(Reason.RELAYER_FAILED, text)
         return True
@@ -254,11 +255,15 @@ class Relay:
 
     async def _explain_paying(self, entries: Entries) -> str:
         if not entries.has_prize:
-            return f"Run `zarathustra submission resume` again before {format_date(entries.competition.claims_until)}."
+            return (
+                "Run `zarathustra submission resume` (`project.resume()` in Python) again before "
+                f"{format_date(entries.competition.claims_until)}."
+            )
         bond = (await self._reader.tokens.fetch(entries.project.token)).format(entries.project.bond)
         return (
             f"To claim without a relayer, send the bond of {bond} and ETH for gas to "
-            f"{format_address(self._client.address)}, and run `zarathustra submission resume --pay --wait` before "
+            f"{format_address(self._client.address)}, and run `zarathustra submission resume --pay --wait` "
+            "(`project.resume(free=False, wait=True)` in Python) before "
             f"{format_date(entries.competition.claims_until)}."
         )
 

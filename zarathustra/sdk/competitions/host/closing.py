@@ -44,7 +44,10 @@ async def describe_closing(reader: Reader, project_id: ProjectId) -> str:
     if not competition.details.has_entries and competition.has_check:
         entries = "It has no entries."
     elif published and published.host_grades and not project.params.max_reward:
-        entries = "The website will show no final ranking, but `project grades` can still score its entries."
+        entries = (
+            "The website will show no final ranking, but `project grades` (`project.fetch_grades()` in Python) can "
+            "still score its entries."
+        )
     else:
         entries = "Its entries will never be scored, ranked or graded."
     return f"Closing {name} ends its competition for good, {ending}. {entries}"

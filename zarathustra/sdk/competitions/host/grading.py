@@ -53,7 +53,9 @@ async def grade_class(
         )
     except Retry as error:
         if error.reason is Reason.UNAVAILABLE:
-            error.add_note("If the network no longer has this project's files, pass its unchanged folder as --folder.")
+            error.add_note(
+                "If the network no longer has this project's files, pass its unchanged folder as `folder` (--folder)."
+            )
         raise
     if save:
         notify(Notice("entries", f"Saved {save.counts.total():,} in {save.folder}."))

@@ -39,7 +39,7 @@ def validate_competition_terms(artefacts: Artefacts, terms: Terms) -> None:
     """Raise Invalid(BAD_TERMS) if the evaluator and `terms.toml` disagree about the competition. Needs no network."""
     has_test_set = artefacts.spec.is_competition
     rules = (
-        (has_test_set, "deadline: only a project with a hidden test set has one; see `project init --holdout`"),
+        (has_test_set, "deadline: only a project with a hidden test set has one; create it with `holdout` (--holdout)"),
         (terms.deadline != 0, "deadline: a project with a hidden test set needs one, such as 2027-02-01"),
         (terms.gate == ZERO_ADDRESS, "gate: a project with a hidden test set cannot have a gate of its own"),
         (terms.tolerance == 0, "tolerance: must be 0 with a hidden test set, so that a true claim stays true"),
@@ -70,7 +70,10 @@ def validate_download_time(test_set_bytes: int, terms: Terms, block_seconds: flo
 async def validate_baseline_on_test_set(artefacts: Artefacts, test_set: bytes) -> None:
     """Score the baseline on the test set, and raise Invalid if that fails. A published test set cannot be replaced."""
     if not artefacts.spec.is_competition:
-        raise Invalid(Reason.WRONG_TEST_SET, "the evaluator declares no hidden test set; see `project init --holdout`")
+        raise Invalid(
+            Reason.WRONG_TEST_SET,
+            "the evaluator declares no hidden test set; create the project with `holdout` (--holdout)",
+        )
     if not test_set:
         raise Invalid(Reason.WRONG_TEST_SET, "the evaluator declares a hidden test set, but none was given")
     validate_release_key(artefacts, test_set)
@@ -84,7 +87,7 @@ def validate_release_key(artefacts: Artefacts, test_set: bytes) -> None:
         raise Invalid(
             Reason.WRONG_TEST_SET,
             "the test set lacks this project's release key, so no encrypted entry could be scored: use the file that "
-            f'`project init` wrote with this folder, or remove "{RELEASE_KEY}" from metadata.json',
+            f'was created with this folder, or remove "{RELEASE_KEY}" from metadata.json',
         )
 
 
@@ -120,7 +123,8 @@ async def open_competition(
         if not (await client.reader.holdout.fetch_competition(project_id)).deadline:
             error.add_note(
                 f"Project {project_id} is paid for, but its competition is not open. If the deadline has passed, get "
-                f"the escrow back with `zarathustra project close {project_id}` and `project withdraw {project_id}`."
+                f"the escrow back with `zarathustra project close {project_id}` and `project withdraw {project_id}` "
+                "(`project.close()` and `project.reclaim_escrow()` in Python)."
             )
             raise
 
@@ -172,7 +176,10 @@ async def leave_test_set(reader: Reader, host: Address, project_id: ProjectId, t
     url = (await fetch_published_metadata(reader, project)).released_by
     if url not in reader.network.relayers:
         why = f"the rules of project {project_id} let none of this network's relayers have the test set"
-        raise Invalid(Reason.BAD_TERMS, f"{why}: run `project release-test-set` after the deadline")
+        raise Invalid(
+            Reason.BAD_TERMS,
+            f"{why}: run `project release-test-set` (`project.release_test_set()` in Python) after the deadline",
+        )
     await list_relayers(reader.network, first=url)[0].put_test_set(project_id, test_set)
     return url
 
@@ -185,7 +192,8 @@ def require_committed_test_set(competition: Competition, test_set: bytes | None)
     if test_set is None:
         raise Invalid(
             Reason.WRONG_TEST_SET,
-            "this machine has no copy of the test set: name the .test-set.safetensors file that `project init` wrote",
+            "this machine has no copy of the test set: name the .test-set.safetensors file that was created beside "
+            "the project's folder",
         )
     if compute_seal(test_set) != competition.seal:
         raise Invalid(Reason.WRONG_TEST_SET, "this is not the file that was sealed when the project was published")

@@ -117,7 +117,7 @@ class Issuer:
             keyed = assign_earlier_keys(roster)
         else:
             why = "only a class that its host grades has a key column, and this competition's codes must not change"
-            raise Invalid(Reason.BAD_ARGUMENT, f"{why}: leave out --key")
+            raise Invalid(Reason.BAD_ARGUMENT, f"{why}: leave out `key` (--key)")
         if keyed.rule:
             self.notify(Notice("roster", keyed.rule))
         for text in (*keyed.warnings, *self.record.check(keyed.people)):
@@ -200,7 +200,10 @@ async def open_issuer(client: Client, project_id: ProjectId, notify: Notify) -> 
     project = await reader.market.fetch_project(project_id)
     competition = await reader.holdout.fetch_competition(project_id)
     if not competition.is_by_invitation:
-        raise Invalid(Reason.BAD_ARGUMENT, f"project {project_id} is not by invitation; see `project init --invited`")
+        raise Invalid(
+            Reason.BAD_ARGUMENT,
+            f"project {project_id} is not by invitation; that needs `invited=True` (--invited) at creation",
+        )
     if project.owner != client.address:
         owner = format_address(project.owner)
         raise Invalid(Reason.BAD_KEY, f"only the host, {owner}, has the join codes of project {project_id}")

@@ -48,5 +48,5 @@ def _explain(project_id: int, competition: Competition) -> str:
         return f"project {project_id} has released this test set, so its labels are public: hide new rows"
     return (
         f"project {project_id} already uses this test set, and its release would publish the labels: hide new rows, "
-        f"or first call it off with `zarathustra project close {project_id}`"
+        f"or first call it off with `zarathustra project close {project_id}` (`project.close()` in Python)"
     )

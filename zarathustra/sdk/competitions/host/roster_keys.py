@@ -40,7 +40,7 @@ def assign_keys(roster: Roster, *, column: str | None = None, record: RosterReco
     """
     if roster.table is None:
         if column is not None:
-            raise Invalid(Reason.BAD_ARGUMENT, "the roster is a plain list without columns, so leave out --key")
+            raise Invalid(Reason.BAD_ARGUMENT, "the roster is a plain list without columns, so leave out `key` (--key)")
         return assign_earlier_keys(_strip_numbering(roster))
     columns = _list_keys_by_column(roster.people, roster.table)
     if column is None:
@@ -146,7 +146,7 @@ def _find_heading(columns: Mapping[str, Sequence[str]], wanted: str) -> str:
 def _suggest_columns(columns: Mapping[str, Sequence[str]]) -> str:
     complete = [repr(name) for name, keys in columns.items() if all(keys) and 2 * len(set(keys)) > len(keys)]
     examples = f" ({', '.join(complete[:8])})" if complete else ""
-    return f"pass --key with the column that identifies students{examples}"
+    return f"pass `key` (--key) with the column that identifies students{examples}"
 
 
 def _describe_column(column: str) -> str:

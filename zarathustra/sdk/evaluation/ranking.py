@@ -52,8 +52,8 @@ def describe_reversal(reversal: Reversal) -> str:
     return (
         "The augmentation reverses the ranking of models: a small model that is tuned to it gains "
         f"{reversal.paid_gain / MICRO:.3f} in {reversal.metric} by your evaluator, but loses "
-        f"{reversal.real_loss / MICRO:.3f} on held-out rows. You would pay for worse models. "
-        "Hide a test set with `project init --holdout` instead."
+        f"{reversal.real_loss / MICRO:.3f} on held-out rows. You would pay for worse models. Hide a test set in a "
+        "competition instead, with `holdout` (--holdout)."
     )
 
 

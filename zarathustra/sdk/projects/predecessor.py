@@ -83,7 +83,7 @@ class PredecessorCheck:
         project = await self.reader.market.fetch_stored_project(project_id)
         if is_open(project, head.number):
             finding = f"Project {project_id} is still open, so both projects would pay for the same gain"
-            advice = f"Close it first, with `zarathustra project close {project_id}`."
+            advice = f"Close it first, with `zarathustra project close {project_id}` (`project.close()` in Python)."
             objector.object_to(Reason.WRONG_PHASE, f"{finding}. {advice}")
         elif not objector.force:
             await self._wait_for_queue(project_id, objector.warn)

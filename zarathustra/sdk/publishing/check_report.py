@@ -226,8 +226,8 @@ def _describe_new_estimate(project: LocalProject, test_score: Micro) -> str:
     has_prize = (project.measure.is_plain_gain or project.spec.has_own_module) and not project.terms.is_class
     in_terms = f", and baseline_loss = {rounded_loss / ONE:.6f} in terms.toml" if has_prize else ""
     return (
-        "The baseline scores differently than `project init` estimated. If you have replaced it, set "
-        f'"baselineScore": {rounded_score} in metadata.json{in_terms}.'
+        'The baseline scores differently than creation estimated. If you have replaced it, set "baselineScore": '
+        f"{rounded_score} in metadata.json{in_terms}."
     )
 
 

@@ -260,6 +260,6 @@ async def pay_for_project(client: Client, project: LocalProject, payment: Paymen
             save_published_metadata(project.folder, declare_counting(project.artefacts.metadata))
         except Invalid:
             log_notice(
-                build_warning(f"{project.folder} cannot be written, so `grades --folder` will not work with it.")
+                build_warning(f"{project.folder} cannot be written, so grading with `folder` (--folder) will not work.")
             )
     return await fund_project(client, project.artefacts, project.terms, payment=payment, test_set=project.test_set)

@@ -43,9 +43,9 @@ def object_to_twin(twin: Twin, objector: Objector) -> None:
     """Refuse to open a second project beside a twin, unless that is forced."""
     objector.object_to(
         Reason.BAD_ARGUMENT,
-        f"Your project {twin.project_id} is open and has the same architecture, evaluator and data, so one model could "
-        f"win both. Add to its reward with `zarathustra project top-up {twin.project_id}`, or end it first with "
-        f"`zarathustra project close {twin.project_id}`.",
+        f"Your project {twin.project_id} is open and has the same architecture, evaluator and data, so one model "
+        f"could win both. Add to its reward with `zarathustra project top-up {twin.project_id}`, or end it first with "
+        f"`zarathustra project close {twin.project_id}` (`project.close()` in Python).",
     )
 
 

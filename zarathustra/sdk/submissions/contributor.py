@@ -70,7 +70,8 @@ async def check_parameters(client: Client, project_id: ProjectId, parameters: by
     project = await client.reader.market.fetch_stored_project(project_id)
     if project.status is ProjectStatus.BASELINE:
         why = "the project is not open yet: operators are scoring its baseline"
-        raise Invalid(Reason.WRONG_PHASE, f"{why}. Wait with `zarathustra project watch {project_id} --until-open`")
+        command = f"`zarathustra project watch {project_id} --until-open` (`project.wait_until_open()` in Python)"
+        raise Invalid(Reason.WRONG_PHASE, f"{why}. Wait with {command}")
     parameters = await fit_to_project(client.reader, project_id, parameters)
     if client.writer is None:
         seconds = project.reveal_blocks * await fetch_block_seconds(client.reader.rpc)

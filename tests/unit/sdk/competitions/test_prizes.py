@@ -98,7 +98,7 @@ def test_next_round_inherits_the_licence_but_not_the_prize_or_the_key(draft: Dra
     options = Options(deadline=OPTIONS.deadline, holdout=1)
     proven = init_next_round(tmp_path / "proven", last, new, options)
     assert not has_plain_gain(proven.artefacts.evaluator)
-    assert "Without --prize, only a statistically proven gain is paid" in proven.describe_gains()
+    assert "Without a prize, only a statistically proven gain is paid" in proven.describe_gains()
     assert json.loads(proven.artefacts.metadata)["licence"] == "MIT"
     assert parse_metadata(proven.artefacts.metadata).release_key != parse_metadata(draft.artefacts.metadata).release_key
 

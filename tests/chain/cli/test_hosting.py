@@ -215,7 +215,7 @@ async def test_relayer_is_paid_once_despite_interruptions(host: Host, tmp_path: 
     await host.contest.market.rpc.call("anvil_setNextBlockBaseFeePerGas", hex(45 * 10**9))
     await host.contest.market.rpc.call("evm_mine")
     printed = await host.run("publish", "second", "--yes")
-    assert re.search("may not be free .* add --max-relayer-price .* published project 2", " ".join(printed.split()))
+    assert re.search("may not be free .* --max-relayer-price .* published project 2", " ".join(printed.split()))
     assert await host.fetch_paid() == price
     await host.run(*shlex.split(re.search("for free entry +zarathustra project (.*)", printed)[1]), "--yes")
     assert (await host.relayer.client.fetch_offer(2)).paid == await host.fetch_paid() - price > 0

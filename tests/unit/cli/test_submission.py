@@ -104,7 +104,7 @@ def test_interrupted_entrant_gets_the_date_to_come_back_for_a_prize(tmp_path, mo
     place = record.chain_id, record.deployment.model_submission, compute_address(key)
     folder.create(Ticket(*place, ProjectId(1), CID, bytes(32), BlockNumber(1)), b"model")
     session.Session(NetworkFile(("http://node",), "http://store", record).network, key, folder).explain()
-    assert (f"in Python) by {format_date(2_000_000_000)}" in capsys.readouterr().err) == has_prize
+    assert (f"resume --wait` by {format_date(2_000_000_000)}" in capsys.readouterr().err) == has_prize
 
 
 def test_wallet_is_the_only_step_that_json_commands_print_on_standard_error(capsys):

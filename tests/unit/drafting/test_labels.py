@@ -100,7 +100,7 @@ def test_baseline_follows_the_weights(tmp_path: Path) -> None:
     ("options", "why"),
     [
         ({"weight": "x"}, "must not be negative"),
-        ({"weight": "patient"}, "--weight must be a column of numbers"),
+        ({"weight": "patient"}, "`weight` .* must be a column of numbers"),
         ({"weight": "Y"}, "named twice"),
         ({"weight": "days", "is_fixed": True}, "without `fixed_architecture=True`"),
         ({"other_targets": ["patient"]}, "must be a column of numbers"),

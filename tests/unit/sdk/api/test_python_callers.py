@@ -31,5 +31,5 @@ def test_unknown_metric_names_the_argument_and_a_way_out(tmp_path):
 
 def test_column_that_looks_like_an_option_keeps_its_name(tmp_path):
     rows = {"x --weight": [1], "y": [1]}
-    with pytest.raises(zarathustra.Invalid, match="'x --weight' is named twice"):
+    with pytest.raises(zarathustra.Invalid, match="other than the target, not 'x --weight'"):
         zarathustra.create_competition(tmp_path, rows, target="x --weight", group="x --weight", deadline="30d")

@@ -79,7 +79,7 @@ def test_init_explains_the_offer_and_its_risks(table: Path, tmp_path: Path) -> N
         (["--prize", "2 ETH", "--guaranteed", "50"], "(--guaranteed) is a share"),
         (["--prize", "2 ETH", "--guaranteed", "nan"], "(--guaranteed) is a share"),
         (["--prize", "2 ETH", "--full-gain", "0"], "(--full-gain) is a share"),
-        (["--entries", "2"], "(--entries) needs `invited=True` (--invited)"),
+        (["--entries", "2"], "--entries needs --invited"),
         (["--invited", "--entries", "3"], "(--entries) is 1 or 2"),
         (["--licence", " "], "(--licence) is a short name"),
     ],

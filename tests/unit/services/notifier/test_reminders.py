@@ -203,7 +203,7 @@ def test_claim_reminders_go_to_all_entrants_then_to_those_without_a_claim(tmp_pa
         site.open_competition()
         site.hear(RELEASED, at=RELEASE_FROM)
         assert site.take(RELEASE_FROM) == [(name, "HoldoutReleased") for name in ("alice", "bob", "carol")]
-        assert "resume --wait` (`project.resume(wait=True)` in Python) by 2027-02-04 01:00 UTC" in site.texts[0]
+        assert "run `zarathustra submission resume --wait` by 2027-02-04 01:00 UTC" in site.texts[0]
         site.claim(1, ALICE, 5)
         assert site.take(CLAIMS_UNTIL - DAY_S - 1) == []
         assert site.take(CLAIMS_UNTIL - DAY_S) == [("bob", "ClaimDue"), ("carol", "ClaimDue")]

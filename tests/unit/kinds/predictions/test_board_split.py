@@ -32,7 +32,7 @@ def split(draft):
 
 
 def list_advice(draft):
-    return [one.split(" with ")[-1] for one in draft.warnings if "probing" in one]
+    return [one.split(" rows by ")[-1] for one in draft.warnings if "probing" in one]
 
 
 @pytest.mark.parametrize(("public", "secret"), [(["shop"], []), (["size"], ["shop"])])
@@ -60,7 +60,8 @@ def test_surplus_of_a_large_group_is_not_scored(tmp_path, monkeypatch):
 
 
 @pytest.mark.parametrize(
-    ("column", "advice"), [("shop", ["--group shop."]), ("second", ["--time second."]), ("country", [])]
+    ("column", "advice"),
+    [("shop", ["shop with `group` (--group)."]), ("second", ["second with `time_column` (--time)."]), ("country", [])],
 )
 def test_column_that_can_be_probed_is_named(tmp_path, column, advice):
     assert list_advice(host(tmp_path, ["noise", "size", column])) == advice

@@ -58,7 +58,7 @@ async def _validate_gateway_format(pool: GatewayPool, name: str) -> bool:
 
 
 def _build_format_error(subject: str, name: str, urls: list[str]) -> Invalid:
-    why = f"{subject} too old for {name}, and would refuse the test set: ask the operators to upgrade"
+    why = f"{subject} too old for {name}, and would refuse the project's files: ask the operators to upgrade"
     return Invalid(Reason.BAD_TERMS, why, servers=", ".join(urls))
 
 

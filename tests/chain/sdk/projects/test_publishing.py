@@ -6,7 +6,9 @@ from contextlib import nullcontext
 from dataclasses import replace
 from pathlib import Path
 
+import numpy as np
 import pytest
+from safetensors.numpy import save
 
 from tests.kit.chain.accounts import open_account
 from tests.kit.chain.competition import prepare_contest
@@ -14,12 +16,14 @@ from tests.kit.chain.market import ACCOUNTS, CONTRIBUTOR, OWNER, TestMarket, Ver
 from tests.kit.paths import ROOT
 from tests.kit.project_folder import write_competition
 from tests.kit.saved_projects import write_project_without_a_goal
+from tests.kit.scoring.artefacts import architecture, data_evaluator, node
 from zarathustra.chain.calls import fetch_head
 from zarathustra.chain.market import MarketReader
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.formatting.dates import format_date
 from zarathustra.core.project import RewardRule
 from zarathustra.core.reasons import Reason
+from zarathustra.drafting.baselines.networks import build_random_parameters
 from zarathustra.sdk.competitions.host.closing import close_project
 from zarathustra.sdk.evaluation import preflight
 from zarathustra.sdk.evaluation.memorization import Recall
@@ -147,6 +151,23 @@ async def test_publish_reuses_a_check_of_the_same_files_terms_and_release(client
     with pytest.raises(Invalid, match="can memorize"):
         await check(client, square)
     assert not measurements.find_measurements(project)
+
+
+async def test_public_rows_that_can_be_memorized_are_refused_without_an_earlier_check(market, client, square):
+    random, nodes = np.random.default_rng(1), [node("y", "Linear", "x", in_features=16, out_features=2)]
+    classifier = architecture(nodes, inputs=[{"id": "x", "shape": [16]}])
+    data = save({"x": random.random((400, 16), np.float32), "y": random.integers(0, 2, 400).astype(np.uint8)})
+    files = {
+        "architecture.json": classifier,
+        "initial.safetensors": build_random_parameters(classifier, seed=0),
+        "evaluator.json": data_evaluator(data, rows=400, augment=[], metric="accuracy", samples=12),
+        "data.safetensors": data,
+    }
+    for name, content in files.items():
+        (square / name).write_bytes(content)
+    with pytest.raises(Invalid, match="can memorize the public rows"):
+        await publish_folder(client, square, force=True)
+    assert await market.reader.fetch_project_ids() == []
 
 
 async def test_secret_is_refused_before_anything_is_uploaded(market, client, square):

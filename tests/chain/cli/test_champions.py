@@ -18,11 +18,11 @@ from zarathustra.core.errors import Retry
 from zarathustra.core.reasons import Reason
 from zarathustra.formats.versions import OPT_IN_FORMATS
 from zarathustra.sdk.competitions.host.closing import close_project
-from zarathustra.sdk.evaluation.objections import Objector
 from zarathustra.sdk.network.client import open_client
 from zarathustra.sdk.network.config import save_network
 from zarathustra.sdk.network.files import NetworkFiles
 from zarathustra.sdk.projects.folder import load_artefacts
+from zarathustra.sdk.projects.objections import Objector
 from zarathustra.sdk.projects.predecessor import RECORD, PredecessorCheck
 from zarathustra.sdk.publishing.folders import load_project
 from zarathustra.sdk.publishing.owner import publish_project

@@ -17,8 +17,8 @@ from zarathustra.scoring.jobs import ScoringJob
 from zarathustra.scoring.owner_code.libraries import PYTHON, TESTED_PYTHONS, is_tested
 from zarathustra.scoring.owner_code.runner import ENVIRONMENT
 from zarathustra.scoring.scorer import Scorer
-from zarathustra.sdk.evaluation.objections import Objection
 from zarathustra.sdk.evaluation.partial_jobs import score_needed_rounds
+from zarathustra.sdk.projects.objections import Objection
 from zarathustra.telemetry.status_line import report_step
 
 # Prints the interpreter's own path, because a version manager's launcher needs more than the sandbox's environment.

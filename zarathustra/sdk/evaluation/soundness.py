@@ -28,9 +28,9 @@ from zarathustra.sdk.evaluation.clipping import (
 from zarathustra.sdk.evaluation.durability import check_durability
 from zarathustra.sdk.evaluation.inspection import Change, Inspection, inspect_round
 from zarathustra.sdk.evaluation.lucky_wins import check_luck
-from zarathustra.sdk.evaluation.objections import Objection
 from zarathustra.sdk.evaluation.probes import build_probes
 from zarathustra.sdk.projects.definition import Terms
+from zarathustra.sdk.projects.objections import Objection
 
 SEEDS: Final = tuple(Seed(bytes([number]) * 32) for number in range(6))  # two could pick the same scenario by chance
 MAX_RUNS: Final = 8  # on which a perfect model is tried

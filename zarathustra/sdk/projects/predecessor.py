@@ -16,10 +16,10 @@ from zarathustra.core.project import ProjectStatus
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import ProjectId, SubmissionIndex
 from zarathustra.formats.metadata import PREDECESSOR
-from zarathustra.sdk.evaluation.objections import OVERRIDE, Objector
 from zarathustra.sdk.network.client import Reader
 from zarathustra.sdk.network.polling import poll
 from zarathustra.sdk.projects.definition import Artefacts, Terms
+from zarathustra.sdk.projects.objections import OVERRIDE, Objector
 from zarathustra.sdk.projects.scoring import is_in_competition
 from zarathustra.store.unixfs import compute_cid
 

@@ -10,7 +10,6 @@ from zarathustra.core.formatting.dates import format_date
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Seed
 from zarathustra.sdk.competitions.host.hosting import validate_download_time
-from zarathustra.sdk.evaluation.objections import Objector
 from zarathustra.sdk.evaluation.preflight import (
     CompetitionPreflight,
     OpenScorer,
@@ -22,6 +21,7 @@ from zarathustra.sdk.evaluation.ranking import describe_reversal
 from zarathustra.sdk.evaluation.unsandboxed import NOT_SANDBOXED
 from zarathustra.sdk.network.client import OpenReader, open_reader
 from zarathustra.sdk.network.config import Network
+from zarathustra.sdk.projects.objections import Objector
 from zarathustra.sdk.projects.predecessor import PredecessorCheck
 from zarathustra.sdk.publishing.check_report import CheckReport
 from zarathustra.sdk.publishing.folders import (

@@ -18,7 +18,6 @@ from zarathustra.sdk.competitions.host.hosting import (
 )
 from zarathustra.sdk.competitions.host.reuse import validate_unused
 from zarathustra.sdk.competitions.leaderboard_rows import save_labels_copy, start_leaderboard
-from zarathustra.sdk.evaluation.objections import Objector
 from zarathustra.sdk.evaluation.preflight import (
     open_jailed,
 )
@@ -27,6 +26,7 @@ from zarathustra.sdk.network.client import Client, Reader
 from zarathustra.sdk.network.config import Network
 from zarathustra.sdk.network.relayers import list_relayers
 from zarathustra.sdk.projects.hosted_files import validate_hosted_rows
+from zarathustra.sdk.projects.objections import Objector
 from zarathustra.sdk.projects.predecessor import PredecessorCheck
 from zarathustra.sdk.projects.quotes import quote_project, validate_funds
 from zarathustra.sdk.publishing.check_report import CheckReport

@@ -6,8 +6,8 @@ from zarathustra.core.reasons import Reason
 from zarathustra.formats.archives import iter_members
 from zarathustra.formats.preprocessing.attachments import DATA_ARCHIVE
 from zarathustra.formats.source_checks import describe_secret, validate_no_secret
-from zarathustra.sdk.evaluation.objections import Objector
 from zarathustra.sdk.projects import folder
+from zarathustra.sdk.projects.objections import Objector
 from zarathustra.sdk.projects.packed_code import validate_own_files
 from zarathustra.sdk.publishing.folders import LocalProject
 

@@ -24,13 +24,13 @@ from zarathustra.formats.report import compute_scores
 from zarathustra.formats.spec import ProjectSpec
 from zarathustra.scoring.evaluation import Score, evaluate
 from zarathustra.scoring.jobs import ScoringJob
-from zarathustra.sdk.evaluation.objections import OVERRIDE, Objector
 from zarathustra.sdk.evaluation.preflight import CANNOT_SCORE, OpenScorer
 from zarathustra.sdk.network.client import Reader
 from zarathustra.sdk.projects.champions import review_champions
 from zarathustra.sdk.projects.definition import Artefacts, Terms
 from zarathustra.sdk.projects.download import fetch_spec
 from zarathustra.sdk.projects.listing import fetch_market_warnings
+from zarathustra.sdk.projects.objections import OVERRIDE, Objector
 from zarathustra.sdk.projects.predecessor import count_queued, describe_queue
 from zarathustra.store.unixfs import compute_cid
 from zarathustra.telemetry.status_line import report_step

@@ -14,8 +14,8 @@ from zarathustra.core.reasons import Reason
 from zarathustra.core.types import ZERO_ADDRESS, Address, BlockNumber, ProjectId
 from zarathustra.formats.metadata import declare_counting
 from zarathustra.sdk.competitions.test_set_copies import compute_seal
-from zarathustra.sdk.evaluation.objections import Objector
 from zarathustra.sdk.network.client import Reader
+from zarathustra.sdk.projects.objections import Objector
 from zarathustra.sdk.projects.predecessor import is_open
 from zarathustra.sdk.publishing.folders import LocalProject
 from zarathustra.sdk.publishing.owner import build_params

@@ -17,10 +17,10 @@ from zarathustra.chain.governing.administration import admit_market
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.reasons import Reason
 from zarathustra.sdk.competitions.host.closing import close_project
-from zarathustra.sdk.evaluation.objections import Objector
 from zarathustra.sdk.evaluation.unsandboxed import open_unsandboxed
 from zarathustra.sdk.projects.lineage import find_newest_successor
 from zarathustra.sdk.projects.listing import NEWER_MARKET
+from zarathustra.sdk.projects.objections import Objector
 from zarathustra.sdk.publishing import siblings
 from zarathustra.sdk.submissions.contributor import commit, create_ticket, reveal
 from zarathustra.store.unixfs import compute_cid

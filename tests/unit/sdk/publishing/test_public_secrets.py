@@ -8,7 +8,7 @@ import pytest
 from tests.kit.simnet.projects import ARTEFACTS, TERMS
 from zarathustra.core.errors import Invalid
 from zarathustra.formats.archives import build_archive
-from zarathustra.sdk.evaluation.objections import Objector
+from zarathustra.sdk.projects.objections import Objector
 from zarathustra.sdk.publishing.folders import LocalProject
 from zarathustra.sdk.publishing.public_secrets import validate_public_files
 

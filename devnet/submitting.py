@@ -11,6 +11,7 @@ from zarathustra.files.user_files import read_parameters
 from zarathustra.sdk.network.client import Client, Reader
 from zarathustra.sdk.submissions import contributor as sdk_contributor
 from zarathustra.sdk.submissions.tickets import Ticket
+from zarathustra.store.unixfs import compute_cid
 
 
 async def submit(client: Client, project_id: ProjectId, parameters: Path) -> SubmissionIndex:
@@ -22,14 +23,14 @@ async def submit(client: Client, project_id: ProjectId, parameters: Path) -> Sub
 
 async def enter(client: Client, project_id: ProjectId, parameters: Path) -> "Entry":
     """Start a submission by committing to a weights file on chain. The file stays private until the reveal."""
-    cid = await sdk_contributor.prepare_parameters(client, project_id, read_parameters(parameters))
-    return await enter_cid(client, project_id, cid, parameters)
+    content = await sdk_contributor.check_parameters(client, project_id, read_parameters(parameters))
+    return await enter_cid(client, project_id, compute_cid(content), content)
 
 
-async def enter_cid(client: Client, project_id: ProjectId, cid: Cid, parameters: Path | None = None) -> "Entry":
+async def enter_cid(client: Client, project_id: ProjectId, cid: Cid, parameters: bytes | None = None) -> "Entry":
     """Start a submission by committing to the CID of its weights on chain.
 
-    `parameters` is the file to upload, unless the store already has it.
+    `parameters` is the model to upload, unless the store already has it.
     """
     ticket = await sdk_contributor.create_ticket(client, project_id, cid)
     return Entry(client, ticket, await sdk_contributor.commit(client, ticket), parameters)
@@ -42,14 +43,14 @@ class Entry:
     client: Client
     ticket: Ticket
     index: SubmissionIndex
-    parameters: Path | None
+    parameters: bytes | None
 
     async def reveal(self) -> None:
         """Wait until the submission is first in the project's queue, then reveal its model.
 
         Until then, nobody can copy the model.
         """
-        await sdk_contributor.reveal(self.client, self.ticket, self.index, self.parameters)
+        await sdk_contributor.show(self.client, self.ticket, self.index, self.parameters)
 
 
 async def wait_for_release(reader: Reader, project_id: ProjectId, index: SubmissionIndex) -> None:

@@ -87,11 +87,6 @@ async def deploy_usdc(sender: Sender) -> DevelopmentUsdc:
     return DevelopmentUsdc(address, sender)
 
 
-async def allow_token(file: NetworkFile, key: EcdsaSecretKey, token: Address, *, poll_seconds: float) -> None:
-    """Allow one token for projects, with the minimum fee MIN_FEE."""
-    await allow_tokens(file, key, {token: MIN_FEE}, poll_seconds=poll_seconds)
-
-
 async def allow_tokens(
     file: NetworkFile, key: EcdsaSecretKey, min_fees: Mapping[Address, Wei], *, poll_seconds: float
 ) -> None:

@@ -18,13 +18,14 @@ from zarathustra.core.types import BlockNumber, SubmissionIndex, Wei
 from zarathustra.sdk.submissions.contributor import (
     commit,
     create_ticket,
-    prepare_parameters,
     reveal,
     save_or_reuse_ticket,
+    show,
     withdraw,
 )
 from zarathustra.sdk.submissions.progress import fetch_progress
 from zarathustra.sdk.submissions.tickets import TicketFolder
+from zarathustra.store.unixfs import compute_cid
 
 pytest_plugins = ["tests.kit.chain.anvil_fixture"]
 
@@ -37,11 +38,11 @@ async def test_first_release_works_from_publishing_to_withdrawal(rpc: HttpRpc, t
     await market.register_operators()
     contributor = open_account(market, ACCOUNTS[CONTRIBUTOR])
     project_id = await publish(market)
-    cid = await prepare_parameters(contributor, project_id, parameters)
+    cid = compute_cid(parameters)
     tickets = TicketFolder(tmp_path / "tickets")
     _path, ticket = await save_or_reuse_ticket(contributor, tickets, project_id, cid, parameters)
     index = await commit(contributor, ticket)
-    await reveal(contributor, ticket, index)
+    await show(contributor, ticket, index, parameters)
     await market.certify(IMPROVED)
 
     progress = await fetch_progress(contributor.reader, project_id, index)

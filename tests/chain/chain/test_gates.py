@@ -20,8 +20,9 @@ from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Address, ProjectId, Wei
 from zarathustra.sdk.projects.gates import set_project_gate
 from zarathustra.sdk.projects.listing import fetch_listing
-from zarathustra.sdk.submissions.contributor import commit, create_ticket, prepare_parameters, reveal, withdraw
+from zarathustra.sdk.submissions.contributor import commit, create_ticket, show, withdraw
 from zarathustra.sdk.submissions.progress import fetch_progress
+from zarathustra.store.unixfs import compute_cid
 
 pytest_plugins = ["tests.kit.chain.anvil_fixture"]
 
@@ -40,7 +41,7 @@ async def test_submission_waits_for_the_gate_to_open_and_is_paid(market: TestMar
     assert listing.gate.gate == gate.address
     assert listing.covered == TERMS.pool // TERMS.max_reward
 
-    cid = await prepare_parameters(contributor, project_id, load_artefacts().parameters)
+    cid = compute_cid(load_artefacts().parameters)
     ticket = await create_ticket(contributor, project_id, cid)
     index = await commit(contributor, ticket)
     await mine(market.rpc, 20)
@@ -54,7 +55,7 @@ async def test_submission_waits_for_the_gate_to_open_and_is_paid(market: TestMar
     assert not await contributor.reader.market.fetch_can_reveal(project_id, index)
     await market.task_sender().advance(project_id, 1)
     assert await contributor.reader.market.fetch_can_reveal(project_id, index)
-    await reveal(contributor, ticket, index)
+    await show(contributor, ticket, index, load_artefacts().parameters)
     assert (await market.open_task()).input.data == DATA
     await market.certify(IMPROVED)
     progress = await fetch_progress(contributor.reader, project_id, index)
@@ -69,14 +70,14 @@ async def test_model_stays_private_if_the_gates_data_is_unavailable(market: Test
     data = build_squares()
     artefacts = replace(load_artefacts(), evaluator=data_evaluator(data), data=data)
     project_id = await publish(market, replace(GATED, gate=gate.address), artefacts=artefacts)
-    cid = await prepare_parameters(contributor, project_id, artefacts.parameters)
+    cid = compute_cid(artefacts.parameters)
     ticket = await create_ticket(contributor, project_id, cid)
     index = await commit(contributor, ticket)
     await gate.open(DATA)
     await mine(market.rpc, 20)
     await market.task_sender().advance(project_id, 1)
     with pytest.raises(Retry, match=r"^unavailable:"):
-        await reveal(contributor, ticket, index)
+        await show(contributor, ticket, index, artefacts.parameters)
     stored = await market.reader.fetch_stored_submission(project_id, index)
     assert stored.status is SubmissionStatus.COMMITTED
 

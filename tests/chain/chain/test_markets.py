@@ -53,8 +53,9 @@ from zarathustra.sdk.network.client import Client
 from zarathustra.sdk.operators.transactions import claim_fees
 from zarathustra.sdk.projects.listing import list_projects
 from zarathustra.sdk.publishing.owner import publish_project, top_up
-from zarathustra.sdk.submissions.contributor import commit, create_ticket, prepare_parameters, reveal, withdraw
+from zarathustra.sdk.submissions.contributor import commit, create_ticket, show, withdraw
 from zarathustra.sdk.submissions.progress import fetch_progress
+from zarathustra.store.unixfs import compute_cid
 
 pytest_plugins = ["tests.kit.chain.anvil_fixture"]
 
@@ -64,10 +65,10 @@ FIRST_OF_NEW = ProjectId(NUMBER * PROJECTS_OF_MARKET + 1)
 
 async def enter(market: TestMarket, client: Client, project_id: ProjectId, verdict: Verdict) -> Outcome:
     """Submit a model, certify the given verdict, and return the outcome."""
-    cid = await prepare_parameters(client, project_id, load_artefacts().parameters)
+    cid = compute_cid(load_artefacts().parameters)
     ticket = await create_ticket(client, project_id, cid)
     index = await commit(client, ticket)
-    await reveal(client, ticket, index)
+    await show(client, ticket, index, load_artefacts().parameters)
     await market.certify(verdict)
     return (await fetch_progress(client.reader, project_id, index)).submission.outcome
 

@@ -10,9 +10,7 @@ import pytest
 
 from zarathustra.core.errors import Invalid
 from zarathustra.datasets.sources import Table, load_rows
-from zarathustra.datasets.tables.cells import parse_dates, parse_numbers
 from zarathustra.datasets.tables.columns import encode_texts
-from zarathustra.datasets.tables.csv_file import parse_csv
 from zarathustra.kinds.loading import load_table
 
 EPOCH = datetime(2000, 1, 1)
@@ -222,18 +220,6 @@ def test_empty_and_irregular_rows_are_all_kept(tmp_path: Path, content: str, val
 def test_missing_category_is_encoded_as_minus_one() -> None:
     codes, labels = encode_texts(np.array(["b", None, "a", "b"], object))
     assert (codes.tolist(), labels) == ([1, -1, 0, 1], ["a", "b"])
-
-
-def test_parsers_of_earlier_releases_give_the_same_values() -> None:
-    columns, notes = parse_csv(b"a;y\n1,5;u\n2;\n", "y", decimal=None)
-    assert (columns["a"].tolist(), columns["y"].tolist(), notes) == (
-        [1.5],
-        ["u"],
-        {"without target": "1 rows left out"},
-    )
-    np.testing.assert_array_equal(parse_numbers("a", [(2, "1,5"), (3, "NA")], ","), [1.5, np.nan])
-    np.testing.assert_array_equal(parse_dates("a", [(2, "2 Jan 2000"), (3, "-")]), [1, np.nan])
-    assert parse_numbers("a", [(2, "x")], ".") is parse_dates("a", [(2, "x")]) is None
 
 
 @pytest.mark.parametrize(

@@ -22,12 +22,11 @@ from tests.kit.scoring.open_models import build_parabola, build_prices, build_st
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.formats.architecture import Input, parse_architecture
-from zarathustra.formats.evaluators.evaluator import parse_evaluator
 from zarathustra.formats.model_file import encode_model, measure_usage, read_graph, read_model
 from zarathustra.formats.open_architecture import parse_any_architecture, parse_open_architecture
 from zarathustra.formats.opt_in import list_used_formats
 from zarathustra.formats.python_evaluator import prepare_python
-from zarathustra.formats.work import Effort, compute_work, find_max_work, prepare_evaluator, validate_work
+from zarathustra.formats.work import Effort, compute_work, prepare_evaluator
 
 PROJECT = parse_open_architecture(open_architecture(Input("word", (1,), True, num_values=5)))
 AFFINE = node("y", "Affine", "x", shape=[1], shift=False)
@@ -108,14 +107,6 @@ def test_model_at_the_ceiling_never_exceeds_the_project_work_estimate(batch_size
     project = replace(project, max_work=project.compute_sample_work(graph))
     for effort in (Effort(samples, 16, calls=calls) for samples in (1, 101, 257, 5_000) for calls in (1, 64)):
         assert compute_work(graph, effort) <= compute_work(project, effort)
-
-
-def test_max_work_is_the_largest_value_that_fits_the_budget() -> None:
-    project, parsed = parse_open_architecture(open_architecture()), parse_evaluator(evaluator(), "float32")
-    most = find_max_work(project, parsed, 16)
-    validate_work(replace(project, max_work=most), parsed, 16)
-    with pytest.raises(Invalid, match="too much work"):
-        validate_work(replace(project, max_work=most + 1), parsed, 16)
 
 
 @pytest.mark.parametrize(

@@ -88,15 +88,6 @@ class ChainHistory:
             return fact
         raise _missing_event_error("SubmissionSettled", last)
 
-    async def find_committed(
-        self, project_id: ProjectId, commitment: bytes, first: BlockNumber, last: BlockNumber
-    ) -> SubmissionCommitted | None:
-        """Return the `SubmissionCommitted` event with this commitment in blocks `first` to `last`, or None."""
-        async for fact in self.iter_committed(project_id, first, last):
-            if fact.commitment == commitment:
-                return fact
-        return None
-
     def iter_committed(
         self, project_id: ProjectId, first: BlockNumber, last: BlockNumber
     ) -> AsyncIterator[SubmissionCommitted]:
@@ -117,10 +108,6 @@ class ChainHistory:
             async for log in self._scan_logs(market, hashes, first, last):
                 moved.add(ProjectId(int.from_bytes(log.topics[1], "big")))
         return moved
-
-    async def fetch_claimed_between(self, first: BlockNumber, last: BlockNumber) -> list[ProjectId]:
-        """Return the project id of each competition claim made in blocks `first` to `last`."""
-        return await self.fetch_competitions_between(("ClaimMade",), first, last)
 
     async def fetch_competitions_between(
         self, events: Collection[str], first: BlockNumber, last: BlockNumber

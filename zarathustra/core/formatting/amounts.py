@@ -137,11 +137,6 @@ def format_cost(amount: Wei) -> str:
     return ETH.format(-(-amount // step) * step)
 
 
-def format_payment(token: Address, amount: Wei) -> str:
-    """Format an amount when only its token's address is known: in ETH, or in an ERC-20 token's smallest unit."""
-    return (ETH if token == ZERO_ADDRESS else Token(token)).format(amount)
-
-
 def format_score(score: Micro) -> str:
     """Format a score as a decimal number with its sign."""
     return f"{score / 1_000_000:+.6f}"

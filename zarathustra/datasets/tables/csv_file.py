@@ -11,7 +11,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace
 from itertools import islice
-from typing import Any, Final
+from typing import Final
 
 import numpy as np
 import pyarrow as pa
@@ -21,7 +21,6 @@ from pyarrow import csv as arrow_csv
 
 from zarathustra.core.decoding import convert_to_utf8
 from zarathustra.datasets.tables.cells import MOST, POINT
-from zarathustra.datasets.tables.columns import build_table
 from zarathustra.datasets.tables.layout import (
     HEAD_ROWS,
     Row,
@@ -31,7 +30,7 @@ from zarathustra.datasets.tables.layout import (
     repair_header,
     select_data,
 )
-from zarathustra.datasets.tables.table import Cell, RawTable, Request, clean_text, refuse
+from zarathustra.datasets.tables.table import RawTable, Request, clean_text, refuse
 
 DELIMITERS: Final = (",", ";", "\t", "|", " ")
 BLOCK_BYTES: Final = 1 << 20
@@ -49,17 +48,6 @@ class Sheet:
     rows: Sequence[Row]
     delimiter: str
     notes: Mapping[str, str]
-
-    def list_cells(self, name: str) -> list[Cell]:
-        """Return a column's cells with their line numbers."""
-        position = self.names.index(name)
-        return [(line, cells[position]) for line, cells in self.rows]
-
-
-def parse_csv(raw: bytes, target: str, *, decimal: str | None) -> tuple[dict[str, NDArray[Any]], Mapping[str, str]]:
-    """Parse the bytes of a CSV file into typed columns, and notes on what was changed or left out."""
-    table = build_table(split_csv(raw, Request([target])), target, decimal=decimal)
-    return dict(table.columns), table.notes
 
 
 def split_csv(content: bytes, request: Request) -> RawTable:

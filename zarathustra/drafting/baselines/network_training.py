@@ -10,15 +10,10 @@ from itertools import pairwise
 from typing import Any, Final
 
 import numpy as np
-from safetensors.numpy import save
 from sklearn.exceptions import ConvergenceWarning
 from sklearn.linear_model import LogisticRegression, RidgeCV
 from sklearn.neural_network import MLPClassifier, MLPRegressor
-from threadpoolctl import threadpool_limits
 
-from zarathustra.core.errors import Invalid
-from zarathustra.core.reasons import Reason
-from zarathustra.formats.architecture import parse_architecture
 from zarathustra.formats.preprocessing import Array
 
 BATCH_ROWS: Final = 128
@@ -42,22 +37,6 @@ class Training:
     learning_rate: float = 2e-3
     early_stopping: bool = True
     seed: int = 0
-
-
-def train_mlp(architecture: bytes, inputs: Array, targets: Array, options: Training | None = None) -> bytes:
-    """Train a tabular competition's MLP on its inputs and targets, and return the weights as safetensors.
-
-    Raises Invalid(BAD_SHAPE) unless the architecture is Linear layers with ReLU between them, and fits the inputs.
-    """
-    parsed = parse_architecture(architecture)
-    nodes = parsed.nodes[::2]
-    if [node.op for node in parsed.nodes] != ["Linear", "ReLU"] * (len(nodes) - 1) + ["Linear"]:
-        raise Invalid(Reason.BAD_SHAPE, "the architecture is not an MLP of Linear and ReLU layers")
-    if inputs.shape != (len(targets), *parsed.inputs[0].shape):
-        raise Invalid(Reason.BAD_SHAPE, "the inputs do not fit the architecture and the targets", shape=inputs.shape)
-    with threadpool_limits(THREADS):
-        layers = fit_mlp(inputs, targets, [node.cost.shape[-1] for node in nodes], options or Training())
-    return bytes(save(to_named_tensors([node.id for node in nodes], layers)))
 
 
 def to_named_tensors(names: Sequence[str], layers: Layers) -> dict[str, Array]:

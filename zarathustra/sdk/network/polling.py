@@ -31,20 +31,6 @@ async def wait_for_project_open(reader: Reader, project_id: ProjectId) -> Projec
     )
 
 
-async def wait_for_turn(reader: Reader, project_id: ProjectId, index: SubmissionIndex) -> None:
-    """Wait until a submission can be revealed, or no longer needs to be.
-
-    On 0.1.0 contracts, this returns at once. On later ones, all earlier submissions must be final first.
-    """
-
-    async def is_due() -> bool:
-        submission = await reader.market.fetch_stored_submission(project_id, index)
-        is_hidden = submission.status is SubmissionStatus.COMMITTED
-        return not is_hidden or await reader.market.fetch_can_reveal(project_id, index)
-
-    await _poll_until(OncePerBlock(reader.rpc, is_due), bool)
-
-
 async def wait_for_outcome(reader: Reader, project_id: ProjectId, index: SubmissionIndex) -> Submission:
     """Wait until a submission has its final outcome, and return the submission.
 

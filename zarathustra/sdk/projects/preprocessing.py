@@ -5,14 +5,8 @@ from zarathustra.core.types import ProjectId
 from zarathustra.formats.metadata import ANNOUNCEMENT_LINK, FORUM_LINK, IPFS, parse_metadata, restore_terms, set_link
 from zarathustra.formats.preprocessing import MAX_BYTES
 from zarathustra.sdk.network.client import Reader
-from zarathustra.sdk.projects.listing import fetch_metadata, fetch_metadata_file
+from zarathustra.sdk.projects.listing import fetch_metadata
 from zarathustra.store.cid import parse_cid
-
-
-async def fetch_preprocessing(reader: Reader, project_id: ProjectId) -> bytes:
-    """Download a project's preprocessing file; empty if it has none. Raises Retry if no IPFS node serves a file."""
-    metadata = await fetch_metadata_file(reader, project_id, await reader.market.fetch_project(project_id))
-    return await fetch_linked_preprocessing(reader, metadata)
 
 
 async def fetch_linked_preprocessing(reader: Reader, metadata: bytes) -> bytes:

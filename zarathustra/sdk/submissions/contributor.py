@@ -54,9 +54,6 @@ from zarathustra.store.unixfs import compute_cid
 
 REORGANISED_BLOCKS: Final = 128  # after a reorg, the commit may be in a block before the ticket's `drawn_at`
 
-# Models that `prepare_parameters` has checked, until they are uploaded. Programs for 0.1.0 do not save them to a file.
-_PREPARED: Final[dict[Cid, bytes]] = {}
-
 
 async def check_parameters(client: Client, project_id: ProjectId, parameters: bytes) -> bytes:
     """Validate a model locally against the project's architecture, and return it with the architecture's tensor names.
@@ -87,17 +84,6 @@ async def fit_to_project(reader: Reader, project_id: ProjectId, parameters: byte
     return fit_submission(parameters, spec.architecture, base)
 
 
-async def prepare_parameters(client: Client, project_id: ProjectId, parameters: bytes) -> Cid:
-    """Validate a model against the project's architecture, hold it in memory for `reveal`, and return its CID.
-
-    The model is not uploaded before the commit, because anyone who saw it could commit to it first.
-    """
-    parameters = await check_parameters(client, project_id, parameters)
-    cid = compute_cid(parameters)
-    _PREPARED[cid] = parameters
-    return cid
-
-
 async def save_or_reuse_ticket(
     client: Client,
     tickets: TicketFolder,
@@ -122,7 +108,6 @@ async def save_or_reuse_ticket(
     commit it. For an ERC-20 bond, the allowance is set first. Raises Invalid(LOW_BALANCE | REVERTED | DROP_BOX_FAILED)
     if the commit would fail, and Invalid(BAD_TICKET) if the ticket cannot be saved.
     """
-    parameters = _PREPARED.get(cid, parameters)  # with the architecture's tensor names
     found = find_open_tickets(client, tickets, project_id, cid)
     known = [path for path, _ticket in found] if known is None else known
     attempts = await fetch_attempts(client, await create_ticket(client, project_id, cid))
@@ -346,7 +331,7 @@ async def _upload_when_evaluation_starts(
     client: Client, ticket: Ticket, index: SubmissionIndex, parameters: Path | bytes | None
 ) -> None:
     """Upload a revealed submission's model once its evaluation starts, unless the submission ends first."""
-    has_upload = parameters is not None or ticket.parameters_cid in _PREPARED or client.pinning is not None
+    has_upload = parameters is not None or client.pinning is not None
     if has_upload and await wait_for_action(client, ticket, index) is not Action.NOTHING:
         await upload_model(client, ticket, parameters)
 
@@ -371,15 +356,13 @@ async def upload_model(client: Client, ticket: Ticket, parameters: Path | bytes 
 
     Uploading makes the model public, and this does not check that its evaluation is due; the function `show` does. A
     competition never uses its owner's upload service. Elsewhere, the account's IPFS node alone is sufficient. If
-    `parameters` is None, only a model that was passed to `prepare_parameters` is uploaded.
+    `parameters` is None, the model is only pinned.
     """
     content = read_saved_parameters(ticket, parameters) if isinstance(parameters, Path) else parameters
-    content = content or _PREPARED.get(ticket.parameters_cid)
     if content is not None:
         await _store_model(client, ticket, content)
     if client.pinning is not None:
         await client.pinning.pin(ticket.parameters_cid)
-    _PREPARED.pop(ticket.parameters_cid, None)
 
 
 async def _store_model(client: Client, ticket: Ticket, content: bytes) -> None:

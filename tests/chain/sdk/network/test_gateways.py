@@ -43,7 +43,7 @@ from zarathustra.sdk.network.config import PROCESSOR_ENGINES, Network, NetworkFi
 from zarathustra.sdk.projects.download import fetch_files
 from zarathustra.sdk.projects.folder import CHAMPION, METADATA
 from zarathustra.sdk.publishing.owner import change_metadata, publish_project
-from zarathustra.sdk.submissions.contributor import commit, create_ticket, prepare_parameters, reveal
+from zarathustra.sdk.submissions.contributor import commit, create_ticket, show
 from zarathustra.sdk.submissions.tickets import TicketFolder
 from zarathustra.store.node import Node
 from zarathustra.store.unixfs import compute_cid
@@ -232,9 +232,9 @@ async def test_continuous_project_runs_on_the_gateways_that_have_room(
         assert json.loads(pulled) == json.loads(metadata) | {"licence": "Apache-2.0"}  # the licence stays as published
         await market.certify(Verdict())
 
-        ticket = await create_ticket(client, project_id, await prepare_parameters(client, project_id, model))
+        ticket = await create_ticket(client, project_id, compute_cid(model))
         assert await commit(client, ticket) == 1
-        await reveal(client, ticket, SubmissionIndex(1))
+        await show(client, ticket, SubmissionIndex(1), model)
         for site in sites:
             await wait_until_served(site, ticket.parameters_cid)
 

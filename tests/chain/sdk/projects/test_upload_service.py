@@ -25,9 +25,10 @@ from zarathustra.runtime.lifecycle import Runtime
 from zarathustra.runtime.rate_limits.per_client import RateLimiter
 from zarathustra.sdk.network.client import Client
 from zarathustra.sdk.projects.uploads import find_project_upload_service
-from zarathustra.sdk.submissions.contributor import commit, create_ticket, prepare_parameters, reveal
+from zarathustra.sdk.submissions.contributor import check_parameters, commit, create_ticket, reveal, show
 from zarathustra.sdk.submissions.tickets import TicketFolder
 from zarathustra.store.memory import MemoryStore
+from zarathustra.store.unixfs import compute_cid
 
 pytest_plugins = ["tests.kit.chain.anvil_fixture"]
 
@@ -73,7 +74,7 @@ async def place(market: TestMarket) -> AsyncIterator[Place]:
 
 async def test_parameters_are_uploaded_after_the_commit_without_an_own_ipfs_node(place: Place, tmp_path: Path) -> None:
     client, tickets = place.client, TicketFolder(tmp_path)
-    cid = await prepare_parameters(client, place.project_id, PARAMETERS)
+    cid = compute_cid(PARAMETERS)
     ticket = await create_ticket(client, place.project_id, cid)
     path = tickets.create(ticket, PARAMETERS)
     index = await commit(client, ticket)
@@ -103,14 +104,14 @@ async def test_used_up_project_quota_does_not_stop_the_submission_whose_turn_it_
     async with serve_drop_box(market.rpc, market.deployment, store, store, quotas=quotas) as (url, _runtime):
         project_id = await publish(market, drop_box=url)
         client = replace(open_account(market, ACCOUNTS[CONTRIBUTOR]), writer=None)
-        cid = await prepare_parameters(client, project_id, PARAMETERS)
+        cid = compute_cid(PARAMETERS)
         service = await find_project_upload_service(client.reader, project_id)
         await service.put(PARAMETERS, cid, salt=bytes(32))
         ticket = await create_ticket(client, project_id, cid)
         index = await commit(client, ticket)
         with pytest.raises(Retry, match="too_many_requests"):
             await service.put(PARAMETERS, cid, salt=bytes(32))
-        await reveal(client, ticket, index)
+        await show(client, ticket, index, PARAMETERS)
         await service.put(PARAMETERS, cid, salt=ticket.salt)
 
 
@@ -145,7 +146,7 @@ async def test_uploaded_metadata_is_validated_and_pinned_once_the_owner_sets_it(
 async def test_submit_pays_nothing_when_the_upload_service_is_down(place: Place) -> None:
     place.behind_box.is_reachable = False
     with pytest.raises(Retry) as caught:
-        await prepare_parameters(place.client, place.project_id, PARAMETERS)
+        await check_parameters(place.client, place.project_id, PARAMETERS)
     assert caught.value.reason is Reason.DROP_BOX_FAILED
 
 

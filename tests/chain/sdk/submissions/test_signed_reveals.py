@@ -12,8 +12,9 @@ from zarathustra.core.errors import Invalid
 from zarathustra.core.project import SubmissionStatus
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import SubmissionIndex
-from zarathustra.sdk.submissions.contributor import commit, create_ticket, prepare_parameters
+from zarathustra.sdk.submissions.contributor import commit, create_ticket
 from zarathustra.sdk.submissions.signed_reveals import encode_reveal, load_reveal, send_reveal, sign_reveal
+from zarathustra.store.unixfs import compute_cid
 
 pytest_plugins = ["tests.kit.chain.anvil_fixture"]
 
@@ -21,7 +22,7 @@ pytest_plugins = ["tests.kit.chain.anvil_fixture"]
 async def test_signed_reveal_sent_by_another_account_opens_the_task(market: TestMarket, tmp_path: Path) -> None:
     project_id, key = await publish(market), ACCOUNTS[CONTRIBUTOR]
     sender, contributor = open_account(market, ACCOUNTS[OWNER]), open_account(market, key)
-    cid = await prepare_parameters(contributor, project_id, load_artefacts().parameters)
+    cid = compute_cid(load_artefacts().parameters)
     ticket = await create_ticket(contributor, project_id, cid)
     index = await commit(contributor, ticket)
     path = tmp_path / "reveal.json"

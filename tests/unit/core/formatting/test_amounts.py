@@ -3,8 +3,8 @@
 import pytest
 
 from zarathustra.core.errors import Invalid
-from zarathustra.core.formatting.amounts import ETH, MAX_AMOUNT, Token, format_payment, parse_amount
-from zarathustra.core.types import ZERO_ADDRESS, Address, Wei
+from zarathustra.core.formatting.amounts import ETH, MAX_AMOUNT, Token, parse_amount
+from zarathustra.core.types import Address
 
 USDC = Token(Address(b"\x70" * 20), "USDC", 6)
 
@@ -41,11 +41,6 @@ def test_amount_that_is_not_a_storable_integer_is_rejected(text: str) -> None:
 def test_comma_before_three_digits_is_rejected_as_ambiguous() -> None:
     with pytest.raises(Invalid, match=r"write 1234 or 1\.234"):
         parse_amount("1,234 ETH")
-
-
-def test_only_eth_payments_are_shown_with_a_unit() -> None:
-    assert format_payment(ZERO_ADDRESS, Wei(5 * 10**16)) == "0.05 ETH"
-    assert format_payment(Address(b"\x70" * 20), Wei(5)) == "5 units"
 
 
 @pytest.mark.parametrize(

@@ -10,13 +10,20 @@ import pyarrow as pa
 import pytest
 from click.testing import CliRunner
 from pyarrow import parquet
-from safetensors.numpy import load
+from safetensors.numpy import load, save
 
 from tests.kit.tables import write_credit_table
 from zarathustra.cli.owner.init import init
 from zarathustra.core.errors import Invalid
 from zarathustra.core.formatting.amounts import parse_amount
-from zarathustra.drafting.baselines.network_training import Training, embed_linear, fit_linear, run_layers, train_mlp
+from zarathustra.drafting.baselines.network_training import (
+    Training,
+    embed_linear,
+    fit_linear,
+    fit_mlp,
+    run_layers,
+    to_named_tensors,
+)
 from zarathustra.drafting.options import Secrets
 from zarathustra.formats.architecture import parse_architecture
 from zarathustra.formats.parameters import parse_model
@@ -46,6 +53,12 @@ def draft(table: Path) -> Draft:
 
 def write(folder: Path, draft: Draft) -> None:
     write_competition(folder, draft.artefacts, terms=draft.terms, test_set=draft.test_set)
+
+
+def train_mlp(architecture: bytes, inputs: np.ndarray, targets: np.ndarray, options: Training) -> bytes:
+    linear = parse_architecture(architecture).nodes[::2]
+    layers = fit_mlp(inputs, targets, [node.cost.shape[-1] for node in linear], options)
+    return save(to_named_tensors([node.id for node in linear], layers))
 
 
 async def test_noise_and_memorization_do_not_reverse_the_ranking(draft: Draft) -> None:

@@ -10,7 +10,8 @@ from zarathustra.core.errors import Invalid
 from zarathustra.formats.metadata import parse_metadata
 from zarathustra.sdk.competitions.creating.creation import Options, build_competition, init_competition
 from zarathustra.sdk.competitions.creating.margins import choose_margin
-from zarathustra.sdk.competitions.host.rosters import list_people
+from zarathustra.sdk.competitions.host.roster_keys import assign_keys
+from zarathustra.sdk.competitions.host.rosters import load_roster
 from zarathustra.sdk.projects.prize_and_bond import find_prize
 from zarathustra.sdk.projects.quotes import compute_reward
 from zarathustra.sdk.publishing.folders import load_project
@@ -75,4 +76,4 @@ def test_class_deposits_only_fees(tmp_path: Path) -> None:
 @pytest.mark.parametrize("people", [0, -1, 10**12, [], [" "], ["Ada", " ada"]])
 def test_empty_huge_or_ambiguous_list_of_invitees_is_rejected(people: int | list[str]) -> None:
     with pytest.raises(Invalid):
-        list_people(people)
+        assign_keys(load_roster(people))

@@ -11,7 +11,7 @@ from zarathustra.core.reasons import Reason
 from zarathustra.files.reading import read_file
 from zarathustra.formats.metadata import clean_text
 from zarathustra.formats.preprocessing import fold_text
-from zarathustra.sdk.competitions.host.roster_keys import assign_keys, normalize_key
+from zarathustra.sdk.competitions.host.roster_keys import normalize_key
 from zarathustra.sdk.competitions.host.roster_rows import Person, Roster, parse_roster
 
 MAX_INVITATIONS: Final = 10_000  # per call; each takes requests to the node
@@ -46,11 +46,6 @@ def _read_roster(path: Path) -> Roster:
         return parse_roster(read_file(path, max_bytes=MAX_ROSTER_BYTES))
     except NotUnicodeError as error:
         raise Invalid(Reason.UNREADABLE, f"{error}. {EXCEL_ADVICE}", path=path).with_own_remedy() from error
-
-
-def list_people(people: People) -> list[Person]:
-    """Return a roster's people with the keys of a new class. Raises like `load_roster` and `assign_keys`."""
-    return list(assign_keys(load_roster(people)).people)
 
 
 def find_person(people: Iterable[Person], text: str) -> Person:

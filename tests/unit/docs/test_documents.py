@@ -61,6 +61,7 @@ EXAMPLES = frozenset(
         "config.json",
         "preprocessing.json",
         "predecessor.json",
+        "creation-warnings.json",
         "previous-network.json",
         "public/previous-network.json",
         "tokenizer.json",

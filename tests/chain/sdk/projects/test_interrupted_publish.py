@@ -1,4 +1,4 @@
-"""Tests that today's code finishes a `publish` that the last release began, although it would refuse to begin it."""
+"""Tests that today's code finishes a `publish` that release 0.11.0 began, although it would refuse to begin it."""
 
 import asyncio
 import os
@@ -14,7 +14,7 @@ from tests.kit.chain.market import ACCOUNTS, ETHER, OWNER, TestMarket
 from tests.kit.chain.releases import on_fourth_contracts
 from tests.kit.paths import ROOT
 from tests.kit.project_folder import write_competition
-from tests.kit.released_code import LAST_RELEASE, extract_release, has_commit
+from tests.kit.released_code import extract_release, has_commit
 from tests.kit.store.stores import serve_store
 from tests.kit.waiting import within
 from zarathustra.chain.calls import fetch_head
@@ -29,7 +29,8 @@ from zarathustra.sdk.publishing.flow import publish_folder
 
 pytest_plugins = ["tests.kit.chain.anvil_fixture"]
 
-# Runs under the last release. It publishes each folder, and stops right after the step that the folder is named for.
+RELEASE_0_11 = "619627df"
+# Runs under that release. It publishes each folder, and stops right after the step that the folder is named for.
 INTERRUPT = """
 import asyncio, contextlib, pathlib, sys
 from unittest.mock import AsyncMock, patch
@@ -72,7 +73,7 @@ PRIZE = 'prize = "2 ETH"\nbaseline_loss = 0.5\nmargin = 0.01\nfee = "0.01 ETH"\n
 
 
 def write_prize(folder: Path, deadline: int) -> Path:
-    """Write a competition with a margin, which the last release dropped on contracts 0.4.0."""
+    """Write a competition with a margin, which 0.11.0 dropped on contracts 0.4.0."""
     write_competition(folder)
     (folder / "evaluator.json").write_bytes(PRIZE_ARTEFACTS.evaluator)
     (folder / "terms.toml").write_text(PRIZE.format(format_date(deadline)[:10]))
@@ -80,15 +81,15 @@ def write_prize(folder: Path, deadline: int) -> Path:
 
 
 def write_capped(folder: Path) -> Path:
-    """Write a continuous project with a token, whose cap the last release dropped on contracts 0.4.0."""
+    """Write a continuous project with a token, whose cap 0.11.0 dropped on contracts 0.4.0."""
     terms = shutil.copytree(ROOT / "examples" / "square", folder) / "terms.toml"
     terms.write_text(terms.read_text().replace('"linear"', '"capped"\nallow_uncapped = true'))
     (folder / "metadata.json").write_text(f'{{"format": "metadata/1", "title": "hf_{"x" * 34}"}}')
     return folder
 
 
-async def run_last_release(folder: Path, *arguments: object) -> None:
-    extract_release(LAST_RELEASE, folder)
+async def run_release_0_11(folder: Path, *arguments: object) -> None:
+    extract_release(RELEASE_0_11, folder)
     kernels = "zarathustra/scoring/float32/lib"
     (folder / kernels).symlink_to(ROOT / kernels)
     command = (sys.executable, "-c", INTERRUPT, *map(str, arguments))
@@ -96,9 +97,9 @@ async def run_last_release(folder: Path, *arguments: object) -> None:
     assert await within(process.wait()) == 0
 
 
-@pytest.mark.skipif(not has_commit(LAST_RELEASE), reason="needs the git history")
+@pytest.mark.skipif(not has_commit(RELEASE_0_11), reason="needs the git history")
 @on_fourth_contracts
-async def test_publish_that_the_last_release_began_is_finished_and_pays_once(
+async def test_publish_that_release_0_11_began_is_finished_and_pays_once(
     anvil: Anvil, market: TestMarket, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setenv("XDG_CONFIG_HOME", str(tmp_path))
@@ -113,7 +114,7 @@ async def test_publish_that_the_last_release_began_is_finished_and_pays_once(
         engines = ("exact", "float32")
         file = NetworkFile((anvil.url,), url, market.record, engines=engines, formats=STANDARD_FORMATS, upload_url=url)
         save_network(file, tmp_path / "network.json")
-        await run_last_release(
+        await run_release_0_11(
             tmp_path / "release", tmp_path / "network.json", ACCOUNTS[OWNER].reveal().hex(), *folders
         )
         assert await market.reader.fetch_project_ids() == [1, 2, 3]

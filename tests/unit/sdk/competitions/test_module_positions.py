@@ -29,6 +29,7 @@ from zarathustra.sdk.hub_export.weights import convert_champion
 from zarathustra.sdk.module_competitions.creation import build_module_parts
 from zarathustra.sdk.module_competitions.options import ModuleOptions
 from zarathustra.sdk.module_competitions.rounds import History, continue_round
+from zarathustra.sdk.projects.creation_warnings import load_creation_warnings
 
 RANDOM = np.random.default_rng(0)
 TOKENS = RANDOM.integers(1, 30, (1_000, 7))
@@ -125,7 +126,7 @@ async def test_job_has_its_fields_score_everywhere_and_the_starter_script_wins(t
     arguments, folder = build(), tmp_path / "project"
     draft = create(folder, **arguments)
     files, to_value = draft.artefacts, draft.measure.to_value
-    assert zarathustra.check_project(folder).warnings == []
+    assert zarathustra.check_project(folder).warnings == load_creation_warnings(folder)
 
     model = run_starter_script(folder, EPOCHS=15, LEARNING_RATE=0.1, CHECKS=1)
     (scores,) = await score_test_set(files, draft.test_set, [model.read_bytes()])

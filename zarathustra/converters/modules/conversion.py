@@ -2,8 +2,8 @@
 
 import json
 from collections.abc import Iterator, Mapping, Sequence
-from contextlib import AbstractContextManager, contextmanager
-from typing import Any, Final, NamedTuple
+from contextlib import AbstractContextManager, contextmanager, suppress
+from typing import Any, Final, NamedTuple, TypeVar
 
 import numpy as np
 import torch
@@ -20,6 +20,7 @@ from zarathustra.converters.graph.builder import (
 from zarathustra.converters.modules.calls import Squeezes, WholeCalls, call_module, pretend_to_compile
 from zarathustra.converters.modules.elements import Elements
 from zarathustra.converters.modules.fusion import fuse_rms_norm
+from zarathustra.converters.modules.masks import harden_masks
 from zarathustra.converters.modules.refusals import BRANCHING, RefusalError
 from zarathustra.converters.modules.state import (
     copy_for_evaluation,
@@ -54,6 +55,8 @@ from zarathustra.formats.architecture import (
 )
 from zarathustra.formats.module_state import PARAMETER, StateTensor
 
+T = TypeVar("T")
+
 MAX_INTEGER: Final = 2**24  # float32 holds all integers up to here
 
 
@@ -63,6 +66,15 @@ class ConvertedModule(NamedTuple):
     architecture: bytes
     weights: bytes
     base: bytes
+
+
+class _Trace(NamedTuple):
+    """A module's graph, and the descriptions of the batches that it takes and returns."""
+
+    inputs: Sequence[Input]
+    outputs: Sequence[Value]
+    takes: Sequence[Document]
+    returns: Sequence[Document]
 
 
 def convert_module(
@@ -82,10 +94,24 @@ def convert_module(
         torch.default_generator.manual_seed(0)
         own = _prepare(module)
         batch = build_test_batch(own, _read_example(example, own))
-        raw, base = encode_module(_trace_module(own, batch, notes or {}), formats)
-        architecture = parse_architecture(raw)
-        verify(own, batch, architecture, base)
-    return ConvertedModule(raw, encode_own_weights(own, architecture), base)
+        weights, fixed = sort_state(own, batch)
+        traced = _trace_without_branches(own, batch, weights)
+        require_independent_rows(own, batch)
+
+        def encode(outputs: Sequence[Value]) -> ConvertedModule:
+            document, tensors = _write_graph(traced._replace(outputs=outputs), weights, fixed)
+            state = list_tensors(own)
+            module = TracedModule(document, tensors, {one: state[one.name] for one in fixed}, notes or {})
+            raw, base = encode_module(module, formats)
+            architecture = parse_architecture(raw)
+            verify(own, batch, architecture, base)
+            return ConvertedModule(raw, encode_own_weights(own, architecture), base)
+
+        dtypes = {item.id: batch["dtype"] for item, batch in zip(traced.inputs, traced.takes, strict=True)}
+        if hardened := harden_masks(traced.outputs, dtypes):
+            with suppress(Invalid):  # the module really attends to masked keys, or the graph has outgrown a limit
+                return encode(hardened)
+        return encode(traced.outputs)
 
 
 @contextmanager
@@ -135,18 +161,7 @@ def _cast_batch(batch: Tensor | Array, floats: torch.dtype) -> Tensor:
     return torch.tensor(values.copy()).to({"f": floats, "b": torch.bool}.get(values.dtype.kind, torch.int64))
 
 
-def _trace_module(module: nn.Module, batch: Sequence[Tensor], notes: Mapping[str, str]) -> TracedModule:
-    weights, fixed = sort_state(module, batch)
-    document, tensors = _trace_without_branches(module, batch, weights)
-    require_independent_rows(module, batch)
-    document |= {"weights": list(map(_describe_tensor, weights)), "fixed": list(map(_describe_tensor, fixed))}
-    state = list_tensors(module)
-    return TracedModule(document, tensors, {one: state[one.name] for one in fixed}, notes)
-
-
-def _trace_without_branches(
-    module: nn.Module, batch: Sequence[Tensor], weights: Sequence[StateTensor]
-) -> tuple[Document, dict[str, Array]]:
+def _trace_without_branches(module: nn.Module, batch: Sequence[Tensor], weights: Sequence[StateTensor]) -> _Trace:
     """Trace a module's usual path, which has the fastest ops. If that branches on data, trace its compiled path."""
     try:
         return _trace(module, batch, weights)
@@ -158,8 +173,8 @@ def _trace_without_branches(
 
 def _trace(
     module: nn.Module, batch: Sequence[Tensor], weights: Sequence[StateTensor], *modes: AbstractContextManager[Any]
-) -> tuple[Document, dict[str, Array]]:
-    """Run a copy of the module on one sample. Return the architecture's graph, and the nodes' tensors."""
+) -> _Trace:
+    """Run a copy of the module on one sample, and record its graph."""
     squeezes = Squeezes()
     call_module(copy_module(module), batch, squeezes)
     squeezes.is_replaying = True
@@ -171,19 +186,29 @@ def _trace(
         elements.set_ids(tensor, elements.add_value(value).ids)
     tracer = Tracer(elements)
     outputs = call_module(traced, sample, *modes, tracer, WholeCalls(tracer), squeezes)
-    named = {name: elements.read(one)[0].value for name, one in _number("y", outputs).items()}
+    takes, returns = list(map(_describe_batch, sample)), list(map(_describe_batch, outputs))
+    return _Trace(inputs, [elements.read(one)[0].value for one in outputs], takes, returns)
+
+
+def _write_graph(
+    traced: _Trace, weights: Sequence[StateTensor], fixed: Sequence[StateTensor]
+) -> tuple[Document, dict[str, Array]]:
+    """Return the architecture's graph, and the nodes' tensors."""
+    named = _number("y", traced.outputs)
     nodes, stored = _serialize(named)
     document = {
-        "takes": list(map(_describe_batch, sample)),
-        "returns": list(map(_describe_batch, outputs)),
-        "inputs": [{"id": item.id, "shape": item.shape} for item in inputs],
+        "takes": traced.takes,
+        "returns": traced.returns,
+        "inputs": [{"id": item.id, "shape": item.shape} for item in traced.inputs],
         "outputs": list(named),
         "nodes": nodes,
+        "weights": list(map(_describe_tensor, weights)),
+        "fixed": list(map(_describe_tensor, fixed)),
     }
     return document, stored
 
 
-def _number(letter: str, tensors: Sequence[Tensor]) -> dict[str, Tensor]:
+def _number(letter: str, tensors: Sequence[T]) -> dict[str, T]:
     return {f"{letter}{number}" if len(tensors) > 1 else letter: one for number, one in enumerate(tensors)}
 
 

@@ -14,7 +14,7 @@ def fuse_rms_norm(node: Node, _: Readers) -> Value | None:
     width = node.shape[-1]
     weight: Array = np.ones(width)
     if node.op == "Affine" and list(node.tensors) == ["scale"]:
-        weight, node = node.tensors["scale"], _skip_reshapes(node.sources[0])
+        weight, node = node.tensors["scale"], skip_reshapes(node.sources[0])
     if node.op != "Mul" or not weight.size == weight.shape[-1] == width:
         return None
     x, factor = node.sources
@@ -23,7 +23,7 @@ def fuse_rms_norm(node: Node, _: Readers) -> Value | None:
         return None
     expansion, _reciprocal, _root, shifted, mean, square = chain
     rows = mean.sources[0].shape
-    is_of_x = all(_skip_reshapes(source) is _skip_reshapes(x) for source in square.sources)
+    is_of_x = all(skip_reshapes(source) is skip_reshapes(x) for source in square.sources)
     averages_rows = rows[-1] == width and mean.arguments["dim"] == len(rows)
     scales_rows = expansion.shape[-1] == width and expansion.sources[0].shape == (*expansion.shape[:-1], 1)
     if not (is_of_x and averages_rows and scales_rows) or (eps := _read_shift(shifted)) is None:
@@ -35,15 +35,15 @@ def _follow(node: Node, ops: Sequence[str]) -> list[Node] | None:
     """Return a node and the chain of its first sources, if they have these ops."""
     chain = []
     for op in ops:
-        if (node := _skip_reshapes(node)).op != op:
+        if (node := skip_reshapes(node)).op != op:
             return None
         chain.append(node)
         node = node.sources[0]
     return chain
 
 
-def _skip_reshapes(node: Node) -> Node:
-    return _skip_reshapes(node.sources[0]) if node.op in RESHAPES else node
+def skip_reshapes(node: Node) -> Node:
+    return skip_reshapes(node.sources[0]) if node.op in RESHAPES else node
 
 
 def _read_shift(affine: Node) -> float | None:

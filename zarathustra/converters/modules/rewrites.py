@@ -264,7 +264,9 @@ def attend_with_mask(
     logits = query * (1 / sqrt(query.shape[-1]) if scale is None else scale) @ key.mT
     mask = torch.full(logits.shape[-2:], -inf if is_causal else 0.0).triu(1) + (0 if attn_mask is None else attn_mask)
     has_keys = mask.amax(-1, keepdim=True) > -inf
-    return (logits + torch.where(has_keys, mask, 0)).softmax(-1) @ value * has_keys
+    # A query without keys gives zeros. Meanwhile it attends to the first key, so later ones stay provably masked.
+    first_key = torch.where(torch.arange(mask.shape[-1]) == 0, 0.0, -inf)
+    return (logits + torch.where(has_keys, mask, first_key)).softmax(-1) @ value * has_keys
 
 
 @rewrites("_trilinear")

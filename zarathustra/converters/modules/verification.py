@@ -58,7 +58,11 @@ def build_test_batch(module: nn.Module, example: Sequence[Tensor]) -> list[Tenso
 
 def _vary(rows: Tensor) -> Tensor:
     if not rows.is_floating_point():
-        return torch.randint(int(rows.min()), max(int(rows.max()), 1) + 1, rows.shape).to(rows.dtype)
+        varied = torch.randint(int(rows.min()), max(int(rows.max()), 1) + 1, rows.shape).to(rows.dtype)
+        is_padded_on_the_right = rows.ndim == 2 and rows.shape[1] > 1 and rows.max() == rows[:, 0].min() == 1
+        if is_padded_on_the_right:  # without any key, a query would attend through a finite mask
+            varied[:, 0] = 1
+        return varied
     noise = torch.randn_like(rows)
     return rows * (noise / 2).exp() if rows.any() else noise
 

@@ -6,8 +6,8 @@ import torch
 from torch import nn
 
 from zarathustra.core.errors import Invalid
-from zarathustra.sdk.module_competitions.leaks import check_leaks
-from zarathustra.sdk.module_competitions.pipeline import Pipeline
+from zarathustra.sdk.module_competitions.leaks import check_leaks, require_causality
+from zarathustra.sdk.module_competitions.pipeline import Pipeline, convert_pipeline
 
 LENGTH, VOCABULARY = 10, 16
 TEXT = np.random.default_rng(0).integers(1, VOCABULARY, (40, LENGTH + 1))
@@ -79,5 +79,39 @@ def test_hidden_target_is_accepted(mask, loss, labels):
     assert check(mask, loss, labels) == []
 
 
-def test_loss_without_a_gradient_gets_a_warning():
-    assert "Check yourself" in check(CAUSAL, error_rate, TOKENS)[0]
+def prove(module, loss, labels):
+    pipeline, rows = Pipeline(module, loss, ["tokens"], ["labels"], None, has_keywords=True), {"tokens": TOKENS}
+    rows["labels"] = labels
+    require_causality(pipeline, convert_pipeline(pipeline, rows, method=""), rows, None, None)
+
+
+def build_trainable_mask():
+    module = Mixer(CAUSAL)
+    module.mask = nn.Parameter(CAUSAL.clone())
+    return module
+
+
+@pytest.mark.parametrize(
+    ("mask", "loss", "labels"),
+    [
+        (CAUSAL, shifted, TOKENS),
+        (CAUSAL, aligned, NEXT),
+        (CAUSAL, lambda logits, labels: shifted(logits, labels) + logits.logsumexp(2).mean(1), TOKENS),
+        (PREFIX, shifted, np.where(IS_PROMPT, -100, TOKENS)),
+    ],
+)
+def test_causality_is_proved_through_the_loss(mask, loss, labels):
+    prove(Mixer(mask), loss, labels)
+
+
+@pytest.mark.parametrize(
+    ("module", "loss", "labels", "position"),
+    [
+        (build_trainable_mask(), shifted, TOKENS, 1),
+        (Mixer(LATE_LEAK), aligned, NEXT, 6),
+        (Mixer(CAUSAL), error_rate, TOKENS, 0),  # it does not shift, and has no gradient that would show that
+    ],
+)
+def test_target_that_other_weights_could_see_is_refused(module, loss, labels, position):
+    with pytest.raises(Invalid, match=rf"with other weights, the prediction of labels\[{position}\]"):
+        prove(module, loss, labels)

@@ -26,11 +26,11 @@ def main() -> None:
     state = load_file(f"{folder}/frozen.safetensors") | load_file(f"{folder}/trained.safetensors")
     model.load_state_dict(state, strict=False)  # tied weights are stored once
 
-    tokenizer = AutoTokenizer.from_pretrained(config.base_model_name_or_path, padding_side="left")
-    tokenizer.pad_token = tokenizer.eos_token
+    tokenizer = AutoTokenizer.from_pretrained(folder, padding_side="left")
     rows = runpy.run_path(str(Path(__file__).with_name("task.py")))["tasks"](np.random.default_rng(), TASKS)
     inputs = tokenizer([row["prompt"] for row in rows], padding=True, return_tensors="pt")
-    tokens = model.generate(**inputs, max_new_tokens=12, do_sample=False, pad_token_id=tokenizer.eos_token_id)
+    end = tokenizer.eos_token_id
+    tokens = model.generate(**inputs, max_new_tokens=12, do_sample=False, eos_token_id=end, pad_token_id=end)
     texts = tokenizer.batch_decode(tokens[:, inputs.input_ids.shape[1] :], skip_special_tokens=True)
     for row, text in zip(rows[:SHOWN], texts, strict=False):
         print(row["prompt"] + text)

@@ -9,7 +9,7 @@ import datasets
 import peft
 import torch
 import trl
-from transformers import AutoModelForCausalLM
+from transformers import AutoModelForCausalLM, AutoTokenizer
 
 import zarathustra
 
@@ -24,6 +24,7 @@ def main() -> None:
     config = peft.PeftConfig.from_pretrained(arguments.project)
     pretrained = AutoModelForCausalLM.from_pretrained(config.base_model_name_or_path, dtype="float32")
     lora = zarathustra.load_champion(peft.get_peft_model(pretrained, config), arguments.project)
+    tokenizer = AutoTokenizer.from_pretrained(arguments.project)
     rows = datasets.Dataset.from_list(zarathustra.generate_tasks(arguments.project, arguments.rows))
 
     settings = trl.SFTConfig(
@@ -34,7 +35,7 @@ def main() -> None:
         gradient_checkpointing=False,
         save_strategy="no",
     )
-    trl.SFTTrainer(lora, settings, train_dataset=rows).train()
+    trl.SFTTrainer(lora, settings, train_dataset=rows, processing_class=tokenizer).train()
     lora.save_pretrained(arguments.adapter)
 
 

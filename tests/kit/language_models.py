@@ -7,7 +7,7 @@ import transformers
 END = "<end>"
 
 
-def build_tokenizer(*, splits_digits=False, normalizer=None):
+def build_tokenizer(*, splits_digits=False, normalizer=None, starts_texts=False, has_merges=True):
     steps, backend = tokenizers.pre_tokenizers, tokenizers.Tokenizer(tokenizers.models.BPE())
     digits = [steps.Digits(individual_digits=True)] if splits_digits else []
     backend.pre_tokenizer = steps.Sequence([*digits, steps.ByteLevel(add_prefix_space=False)])
@@ -18,8 +18,11 @@ def build_tokenizer(*, splits_digits=False, normalizer=None):
         "special_tokens": [END, "<user>"],
         "initial_alphabet": steps.ByteLevel.alphabet(),
         "show_progress": False,
+        "vocab_size": 1000 if has_merges else 0,
     }
     backend.train_from_iterator(["Say aaa, it's 1212  é猫猫\n\n"] * 3, tokenizers.trainers.BpeTrainer(**options))
+    if starts_texts:
+        backend.post_processor = tokenizers.processors.TemplateProcessing(f"{END} $A", special_tokens=[(END, 0)])
     return transformers.PreTrainedTokenizerFast(tokenizer_object=backend, eos_token=END, pad_token=END)
 
 
@@ -28,6 +31,18 @@ def build_model(tokenizer):
     sizes = {"n_embd": 16, "n_head": 2, "n_layer": 1, "n_positions": 32, "initializer_range": 0.5}
     config = transformers.GPT2Config(vocab_size=len(tokenizer), bos_token_id=0, eos_token_id=0, **sizes)
     return transformers.GPT2LMHeadModel(config).eval()
+
+
+def build_family(tokenizer, family, attention, **options):
+    torch.manual_seed(0)
+    sizes = {"hidden_size": 16, "num_attention_heads": 2, "num_hidden_layers": 2, "max_position_embeddings": 32}
+    tokens = {"vocab_size": len(tokenizer), "bos_token_id": 0, "eos_token_id": 0, "pad_token_id": None}
+    config = transformers.AutoConfig.for_model(family, **sizes, **tokens, **options)
+    return transformers.AutoModelForCausalLM.from_config(config, attn_implementation=attention).eval()
+
+
+def load_tokenizer(folder):
+    return transformers.AutoTokenizer.from_pretrained(folder)
 
 
 def train(model, tokenizer, rows, steps):

@@ -31,6 +31,7 @@ SHORT_VALUE: Final = re.compile(r"[^/\\]{0,100}")  # neither a path nor a vocabu
 HARMLESS_SETTINGS: Final = re.compile(
     r"drop|initializer|^output_|^(bos|eos)_token_id$|^(use_cache|dtype|problem_type|architectures|return_dict)$|_version$"
 )
+LANGUAGE_MODEL: Final = re.compile("ForCausalLM|LMHeadModel")
 PRETRAINED_FILES: Final = (
     "model.safetensors",
     "model.safetensors.index.json",
@@ -142,12 +143,14 @@ def report_other_adapters(folder: Path, taken: Sequence[Path]) -> None:
     warn_user(f"Taking {' and '.join(names)} from {folder}. To take another one, pass its path: {', '.join(others)}")
 
 
-def list_changed_settings(found: object, owners: object) -> list[str]:
+def list_changed_settings(found: object, owners: object, *, generates_text: bool = False) -> list[str]:
     """Describe the settings that differ between two configs. Library versions differ in which ones they have."""
     if not (isinstance(found, dict) and isinstance(owners, dict)):
         return []
     changes = []
-    for name in sorted(found.keys() & owners.keys()):
+    # Trainers set the padding token. A classifier finds the end of a text by it, but a language model ignores it.
+    ignored = {"pad_token_id"} if generates_text or LANGUAGE_MODEL.search(str(found.get("architectures"))) else set()
+    for name in sorted((found.keys() & owners.keys()) - ignored):
         if isinstance(found[name], dict) and isinstance(owners[name], dict):
             changes += list_changed_settings(found[name], owners[name])
         elif found[name] != owners[name] and not HARMLESS_SETTINGS.search(name):

@@ -19,9 +19,12 @@ def record_configs(module: nn.Module) -> str:
 
 def compare_with_record(module: nn.Module, owners: Sequence[object]) -> list[str]:
     """Describe the settings in which a module's configs differ from the owner's, if both have equally many."""
+    parts: list[Any] = list(module.modules())
     with suppress(Exception):  # a config may raise anything
         if len(found := json.loads(record_configs(module))) == len(owners):
-            return [change for pair in zip(found, owners, strict=True) for change in list_changed_settings(*pair)]
+            generates_text = any(hasattr(type(part), "can_generate") and part.can_generate() for part in parts)
+            pairs = zip(found, owners, strict=True)
+            return [change for pair in pairs for change in list_changed_settings(*pair, generates_text=generates_text)]
     return []
 
 

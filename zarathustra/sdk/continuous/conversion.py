@@ -45,7 +45,10 @@ def convert_as_called(
     except Invalid:
         _compare_with_copy(called, model, _sample_calls(file, model))  # perhaps only the copy fails
         raise
-    for warning in _compare_with_copy(called, model, _sample_calls(file, model) or calls):
+    compared = _sample_calls(file, model) or calls
+    if rows := options.copy_check_rows:
+        compared = [map_arrays(call, lambda _, array: array[:rows]) for call in compared]
+    for warning in _compare_with_copy(called, model, compared):
         warn(warning)
     signature = find_signature(model, calls)
     view, batches, method = signature.build_module(), signature.example, get_method_name(options.call)

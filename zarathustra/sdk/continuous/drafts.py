@@ -5,6 +5,7 @@ from dataclasses import dataclass
 from typing import Any, Final
 
 from zarathustra.core.formatting.rows import format_rows
+from zarathustra.core.promotion import MIN_ROUNDS
 from zarathustra.sdk.competitions.deadlines import Deadline
 from zarathustra.telemetry.status_line import report_step
 
@@ -32,7 +33,9 @@ class ContinuousOptions:
     packages: Sequence[str] | None = None
     longest_round_seconds: float = 0.0  # if a better model can make a round last longer than the baseline's
     source: str | None = None
-    fit_evaluator: Callable[[Any, Any], Any] | None = None  # sizes an `OwnFile` for the converted `Architecture`
+    fit_evaluator: Callable[[Any, Any], Any] | None = None  # sizes an `OwnFile` for the `ConvertedModule`
+    torch_rounds: int = MIN_ROUNDS  # of the trial, which are compared with the operators' first ones
+    copy_check_rows: int | None = None  # of each call, on which the module is compared with its copy
     progress: Callable[[str], None] = report_step
 
 

@@ -11,7 +11,7 @@ from zarathustra.formats.measures import Measure
 from zarathustra.formats.spec import ProjectSpec
 from zarathustra.sdk.continuous.evaluator import PreparedEvaluator
 from zarathustra.sdk.continuous.terms import Offer
-from zarathustra.sdk.continuous.trial import TorchTrial
+from zarathustra.sdk.continuous.trial import TorchTrial, compare_means
 from zarathustra.sdk.evaluation.cliffs import describe_visibility
 from zarathustra.sdk.evaluation.lucky_wins import check_luck
 from zarathustra.sdk.evaluation.soundness import SOLVES_NOTHING
@@ -19,11 +19,11 @@ from zarathustra.sdk.projects.definition import Terms
 
 
 def describe_scoring(
-    spec: ProjectSpec, prepared: PreparedEvaluator, baseline: Micro, spare_cost: str
+    spec: ProjectSpec, prepared: PreparedEvaluator, scores: Sequence[Micro], spare_cost: str
 ) -> dict[str, str]:
     """Describe the baseline, the goal and the limits. `spare_cost` is the price of the spare calls."""
     measure, size = spec.measure, prepared.size
-    in_torch, as_operator = prepared.trial.means.mean(), measure.to_value(baseline)
+    in_torch, as_operator = compare_means(prepared.trial, measure, scores)
     calls = "once" if size.effort.times == 1 else f"{size.effort.times:,} times"
     clip = _describe_clip(prepared.trial)
     notes = {
@@ -31,6 +31,9 @@ def describe_scoring(
         "goal": _describe_goal(measure),
         "limits": f"a test round may call the model {calls}, on up to {size.effort.samples:,} samples; {clip}",
     }
+    if (compared := len(prepared.trial.rounds)) < len(scores):
+        overall = measure.to_value(measure.average(scores))
+        notes["baseline"] += f", in {compared} rounds; operators find {overall:.6g} in {len(scores)}"
     if size.repetition.runs > 1:
         notes["repeats"] = f"a round runs your small test {size.repetition.runs:,} times, so that rare failures show"
     if size.spare_calls:
@@ -65,7 +68,7 @@ def describe_terms(terms: Terms, spec: ProjectSpec, baseline: Micro, offer: Offe
 def check_noise(trial: TorchTrial, scores: Sequence[Micro], terms: Terms) -> list[str]:
     """Warn if the baseline's rounds do not vary at all, or so much that rewards are erratic or luck pays."""
     is_constant = trial.values.min() == trial.values.max() and trial.means.min() == trial.means.max()
-    warnings = [SOLVES_NOTHING] if is_constant else []
+    warnings = [SOLVES_NOTHING] if is_constant and len(set(scores)) == 1 else []
     warnings += check_test_noise(terms, compute_standard_error(scores, terms.rounds))
     try:
         return warnings + check_luck(scores, terms)

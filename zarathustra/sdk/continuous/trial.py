@@ -14,7 +14,7 @@ from zarathustra.core.promotion import MIN_ROUNDS
 from zarathustra.core.reasons import Reason
 from zarathustra.core.sub_seeds import sub_seed
 from zarathustra.core.types import Micro, Seed
-from zarathustra.formats.measures import ONE
+from zarathustra.formats.measures import ONE, Measure
 from zarathustra.formats.versions import has_packages
 from zarathustra.scoring.jobs import ScoringJob
 from zarathustra.scoring.owner_code.arrays import Array
@@ -81,13 +81,15 @@ class OperatorTrial(NamedTuple):
     is_sandboxed: bool
 
 
-def score_in_torch(evaluator: OwnFile, signature: Signature, metric: str | None, highest_loss: float) -> TorchTrial:
+def score_in_torch(
+    evaluator: OwnFile, signature: Signature, metric: str | None, highest_loss: float, count: int = MIN_ROUNDS
+) -> TorchTrial:
     """Run the evaluator on a new seed. Raises Invalid if it fails, or if its test data ignore the seed."""
     seed = Seed(secrets.token_bytes(32))
     rounds = []
-    for number in range(MIN_ROUNDS):
+    for number in range(count):
         rounds.append(run_round(evaluator, signature, get_round_key(seed, number), metric))
-        report_rounds(len(rounds), MIN_ROUNDS)
+        report_rounds(len(rounds), count)
     first, *others = rounds
     if all(one.checksum == first.checksum and np.array_equal(one.values, first.values) for one in others):
         raise Invalid(
@@ -145,6 +147,7 @@ async def score_as_operator(artefacts: Artefacts, trial: TorchTrial) -> Operator
     _require_agreement(artefacts, trial, scores)
     if not is_sandboxed:  # this machine also lacks the operators' fast kernels, so torch's time is the better estimate
         seconds = sum(one.seconds + (trial.repeats - 1) * one.evaluate_seconds for one in trial.rounds)
+        seconds *= MIN_ROUNDS / len(trial.rounds)
     return OperatorTrial(scores, seconds / MIN_ROUNDS, is_sandboxed)
 
 
@@ -164,8 +167,13 @@ def explain_failure(error: Invalid | Retry, *, has_packages: bool) -> Invalid:
     return Invalid(error.reason, why, **details)
 
 
+def compare_means(trial: TorchTrial, measure: Measure, scores: Sequence[Micro]) -> tuple[float, float]:
+    """Return the metric in torch and as operators compute it, in the rounds that both have run."""
+    return float(trial.means.mean()), measure.to_value(measure.average(scores[: len(trial.rounds)]))
+
+
 def _require_agreement(artefacts: Artefacts, trial: TorchTrial, scores: Sequence[Micro]) -> None:
-    measure = artefacts.spec.measure
+    measure, scores = artefacts.spec.measure, scores[: len(trial.rounds)]
     score = measure.average(scores)
     gaps = np.array([measure.to_value(one) for one in scores]) - trial.means
     rounding = abs(measure.factor) / ONE + ROUNDING * abs(measure.to_value(score) - measure.offset)

@@ -19,9 +19,12 @@ from zarathustra.sdk.projects.definition import Artefacts
 TASKS_IN_ROUND: Final = 256
 SHOWN_SAMPLES: Final = 3
 MAX_SHOWN_CHARACTERS: Final = 300
+# In some published projects, the test has no such method, and the completion is the answer.
+WRITE_COMPLETION: Final = f'getattr({TEXT_TEST}, "write_completion", lambda row: row["answer"])'
 SEND_TASKS: Final = f"""
 def _write_message(model, rng, data):
     rows = [task.row for task in {TEXT_TEST}.draw(rng, %d, _Tokenizer(data))]
+    rows = [dict(row, completion={WRITE_COMPLETION}(row)) for row in rows]
     return _json.dumps(rows, default=lambda value: value.tolist())
 """
 SEND_COMPLETIONS: Final = f"""
@@ -29,7 +32,7 @@ def _write_message(model, rng, data):
     tokenizer = _Tokenizer(data)
     tasks = {TEXT_TEST}.draw(rng, {SHOWN_SAMPLES}, tokenizer)
     pairs = zip(tasks, {TEXT_TEST}._replace(texts_in_call={SHOWN_SAMPLES}).complete(model, tasks))
-    texts = [(task.row["prompt"], task.row["answer"], tokenizer.decode(tokens)) for task, tokens in pairs]
+    texts = [(task.row["prompt"], {WRITE_COMPLETION}(task.row), tokenizer.decode(tokens)) for task, tokens in pairs]
     return _json.dumps([dict(zip(("prompt", "answer", "completion"), row)) for row in texts])
 """
 

@@ -7,6 +7,7 @@ from zarathustra.core.reasons import Reason
 from zarathustra.core.types import ProjectId
 from zarathustra.formats.limits import MAX_PARAMETERS_BYTES
 from zarathustra.formats.metadata import ADAPTER_CONFIG, LINKED_FILES, MODEL_SOURCE
+from zarathustra.formats.text_tasks import has_text_tasks
 from zarathustra.sdk.hub_export.card import write_card
 from zarathustra.sdk.hub_export.credits import fetch_provenance
 from zarathustra.sdk.hub_export.weights import convert_champion
@@ -30,6 +31,8 @@ async def fetch_hub_files(
     # The weights come from the card's own verdict, because the champion can change at any time.
     weights = await fetch(provenance.champion.parameters_cid, max_bytes=MAX_PARAMETERS_BYTES)
     base = await fetch_referenced_file(reader, spec.get_file("architecture"))
-    model = convert_champion(Artefacts.from_spec(spec, weights, base=base, attachments=attachments))
+    evaluator = spec.get_file("evaluator")
+    data = await fetch_referenced_file(reader, evaluator) if has_text_tasks(evaluator) else b""  # has the tokenizer
+    model = convert_champion(Artefacts.from_spec(spec, weights, data=data, base=base, attachments=attachments))
     card = write_card(spec.metadata, spec.measure, provenance, model)
     return {**model.files, "README.md": card.encode()}, provenance.status

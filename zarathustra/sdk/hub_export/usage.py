@@ -20,8 +20,9 @@ CALL_WARNING: Final = (
 
 TEXT_NOTE: Final = (
     " The score is that of greedy generation: call `model.generate` with `do_sample=False` and "
-    "`max_new_tokens={max_new_tokens}`, and use the base model's tokenizer. **Write your prompts exactly as "
-    "`tasks(rng, n)` in `evaluator.py` does**, and add no chat template. Nobody has checked that file either."
+    "`max_new_tokens={max_new_tokens}`. Use `tokenizer = AutoTokenizer.from_pretrained(folder)`, and pass "
+    "`eos_token_id=tokenizer.eos_token_id` too. **Write your prompts exactly as `tasks(rng, n)` in `evaluator.py` "
+    "does**, and add no chat template. Nobody has checked that file either."
 )
 
 SB3_CODE: Final = """\

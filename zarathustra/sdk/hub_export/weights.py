@@ -32,6 +32,7 @@ from zarathustra.formats.text_tasks import find_max_new_tokens
 from zarathustra.sdk.hub_export import usage
 from zarathustra.sdk.projects.definition import Artefacts
 from zarathustra.sdk.projects.folder import ARCHITECTURE, BASE, CHAMPION, PREPROCESSING, PYTHON_EVALUATOR
+from zarathustra.sdk.projects.tokenizer_files import build_tokenizer_files
 from zarathustra.starter_kit.install_source import build_install_hint
 from zarathustra.telemetry.user_warnings import warn_user
 
@@ -70,7 +71,8 @@ def convert_champion(artefacts: Artefacts) -> ModelFiles:
         model = replace(model, files={**model.files, MODEL_SOURCE: source}, note=model.note + usage.SOURCE_NOTE)
     if max_new_tokens := find_max_new_tokens(artefacts.evaluator):
         note = model.note + usage.TEXT_NOTE.format(max_new_tokens=max_new_tokens)
-        model = replace(model, files={**model.files, PYTHON_EVALUATOR: artefacts.evaluator}, note=note)
+        files = {PYTHON_EVALUATOR: artefacts.evaluator, **build_tokenizer_files(artefacts.evaluator, artefacts.data)}
+        model = replace(model, files={**model.files, **files}, note=note)
     elif artefacts.base and CALL_NOTE in read_metadata(artefacts.base):
         model = replace(model, note=model.note + usage.CALL_WARNING)
     if attributes := {tensor: values for tensor, values in state.items() if tensor not in saved}:

@@ -1,9 +1,10 @@
 """Prepares a language model and a file of tasks for the ordinary creation of a continuous project."""
 
 import ast
+import builtins
 import inspect
 import tomllib
-from collections.abc import Mapping, Sequence
+from collections.abc import Mapping
 from contextlib import nullcontext
 from dataclasses import dataclass, replace
 from numbers import Integral
@@ -14,10 +15,16 @@ import numpy as np
 import torch
 from torch import Tensor
 
+from zarathustra.converters.modules import ConvertedModule
+from zarathustra.converters.modules.causality import CausalityProof
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
-from zarathustra.formats.architecture import Architecture
+from zarathustra.files.reading import read_file
+from zarathustra.files.user_files import write_file
+from zarathustra.formats.architecture import parse_architecture
+from zarathustra.formats.limits import MAX_PARAMETERS_BYTES
 from zarathustra.formats.text_tasks import TEXT_TEST
+from zarathustra.sdk.continuous.comparison import require_same_result
 from zarathustra.sdk.continuous.creation import create_project
 from zarathustra.sdk.continuous.drafts import ContinuousDraft, ContinuousOptions
 from zarathustra.sdk.continuous.model_source import read_own_file
@@ -25,17 +32,19 @@ from zarathustra.sdk.continuous.own_code import OwnFile
 from zarathustra.sdk.continuous.packing.installed import importing_beside
 from zarathustra.sdk.network.client import OpenReader, open_reader
 from zarathustra.sdk.network.config import Network
-from zarathustra.sdk.projects.folder import TERMS, require_empty
+from zarathustra.sdk.projects.folder import DATA, PYTHON_EVALUATOR, TERMS, require_empty
+from zarathustra.sdk.projects.tokenizer_files import build_tokenizer_files
 from zarathustra.sdk.text import runtime, sizing
 from zarathustra.sdk.text.generation_settings import check_decoding, find_stop_tokens
-from zarathustra.sdk.text.runtime import _Task, _TextTest, _Tokenizer
+from zarathustra.sdk.text.runtime import _TextTest, _Tokenizer
+from zarathustra.sdk.text.tasks import check_joined_tokens, require_new_prompts, sample_rows
 from zarathustra.sdk.text.tokenizer import require_same_tokens, tabulate
-from zarathustra.sdk.text.verifier import find_reward, validate_reward
+from zarathustra.sdk.text.verifier import find_reward, fit_reward, validate_reward
 
-SAMPLED_TASKS: Final = 1000
 TRACED_PROMPTS: Final = 5  # in the rounds that show how the model is called
 COMPARED_PROMPTS: Final = 64  # in those that choose a successor's baseline
-MIN_DISTINCT_SHARE: Final = 0.9  # of the sampled prompts; with fewer, there are only some thousand in all
+COMPARED_TASKS: Final = 100  # of the original and the published file
+TORCH_ROUNDS: Final = 4  # which operators must reproduce; the terms rest on all of their own rounds
 NOTES_ON_CALLS: Final = ("limits", "divergence")  # the owner of a text test does not call the model
 DIVIDER: Final = "# --- Added by Zarathustra: the tokenizer, and greedy generation. ---"
 ENDING: Final = """
@@ -63,9 +72,14 @@ class TextTask:
 
 def select_logits(model: Any, ids: Tensor, places: Tensor) -> Tensor:
     """Return the logits at some places of each text. Only those pass the last layer, which is the most expensive."""
-    is_selected = torch.arange(ids.shape[1]) == places[..., None]
-    head = model.get_output_embeddings()
-    with head.register_forward_pre_hook(lambda _, inputs: is_selected.to(inputs[0].dtype) @ inputs[0]):
+    length = ids.shape[1]
+    is_selected = torch.arange(length) == places[..., None]
+
+    def select(_: object, inputs: tuple[Tensor, ...]) -> Tensor:
+        hidden = inputs[0][:, -length:]  # prompt tuning puts virtual tokens first
+        return is_selected.to(hidden.dtype) @ hidden
+
+    with model.get_output_embeddings().register_forward_pre_hook(select):
         logits: Tensor = model(ids, use_cache=False).logits
     return logits
 
@@ -88,10 +102,16 @@ async def create_text_project(
         test, wanted, warnings = file.run_seeded(
             bytes(16), lambda names, rng: _try_tasks(names, rng, model, task, tables)
         )
-    test = sizing.with_prompts(test, TRACED_PROMPTS if options.after is None else COMPARED_PROMPTS, vocabulary)
+        test = sizing.with_prompts(test, TRACED_PROMPTS if options.after is None else COMPARED_PROMPTS, vocabulary)
+        _require_same_tasks(file, test, _Tokenizer(tables))
 
-    def fit_evaluator(traced: OwnFile, architecture: Architecture) -> OwnFile:
+    def fit_evaluator(traced: OwnFile, converted: ConvertedModule) -> OwnFile:
         nonlocal test
+        architecture = parse_architecture(converted.architecture)
+        if test.reward is None:
+            options.progress("proving that the model cannot see its answers")
+            tokens, places = (item.id for item in architecture.inputs)
+            test = test._replace(is_causal=CausalityProof(converted, tokens).is_causal_at_places(places))
         test = sizing.fit_prompts(test, architecture, vocabulary, wanted)
         return write_test(replace(traced, source=file.source), test)
 
@@ -103,12 +123,17 @@ async def create_text_project(
         call=select_logits,
         data=tables,
         fit_evaluator=fit_evaluator,
+        torch_rounds=TORCH_ROUNDS,
+        copy_check_rows=1,
     )
     evaluator = write_test(file, test)
     draft = await create_project(folder, model, None, evaluator, options, network, connect)
+    published = (read_file(folder / name, max_bytes=MAX_PARAMETERS_BYTES) for name in (PYTHON_EVALUATOR, DATA))
+    for name, content in build_tokenizer_files(*published).items():
+        write_file(folder / name, content)
     notes = _describe(test, tomllib.loads((folder / TERMS).read_text(encoding="utf-8"))["rounds"])
     notes |= {topic: note for topic, note in draft.notes.items() if topic not in NOTES_ON_CALLS}
-    notes["training"] = "contributors get rows of text from `zarathustra.generate_tasks`"
+    notes["training"] = "contributors get your tokenizer, and rows of text from `zarathustra.generate_tasks`"
     return replace(draft, notes=notes, warnings=[*warnings, *draft.warnings])
 
 
@@ -116,7 +141,7 @@ def write_test(file: OwnFile, test: _TextTest) -> OwnFile:
     """Return the owner's file, followed by the code that generates and scores completions."""
     library = inspect.getsource(runtime).split('"""', 2)[2]
     functions = {"tasks": "tasks", "reward": "None" if test.reward is None else "reward"}
-    settings = ", ".join(f"{name}={functions.get(name, value)}" for name, value in test._asdict().items())
+    settings = ", ".join(f"{name}={functions.get(name, repr(value))}" for name, value in test._asdict().items())
     source = f"{file.source.rstrip()}\n\n\n{DIVIDER}{library}{ENDING.format(name=TEXT_TEST, settings=settings)}"
     return replace(file, source=source, settings={"CALLS": sizing.count_calls(test), "SAMPLES": test.texts_in_call})
 
@@ -130,7 +155,6 @@ def _validate_arguments(model: Any, file: OwnFile, task: TextTask, options: Cont
             not isinstance(task.max_new_tokens, Integral) or task.max_new_tokens < 1,
             "`tokenizer` needs `max_new_tokens` (--max-new-tokens), the length of the longest completion",
         ),
-        (options.goal is None and options.after is None, "`tokenizer` needs a `goal` between 0 and 1, such as 0.9"),
         (options.higher_is_better is False, "with `tokenizer`, a higher score is always better"),
         (options.call is not None, "`tokenizer` takes no `call`, because it decides itself how to call the model"),
         (options.data is not None, "`tokenizer` takes no `data`: name the files that your tasks need in `packages`"),
@@ -148,78 +172,64 @@ def _try_tasks(
     names: Mapping[str, Any], rng: np.random.Generator, model: Any, task: TextTask, tables: Mapping[str, Any]
 ) -> tuple[_TextTest, int | None, list[str]]:
     """Return the test of the owner's file, still without a size, the file's PROMPTS, and warnings."""
-    rows, tokenizer, reward = _sample_rows(names, rng), _Tokenizer(tables), find_reward(names)
-    require_same_tokens(tokenizer, task.tokenizer, rows)
-    tasks = [
-        _Task(row, tokenizer.start + tokenizer.encode(row["prompt"]), tokenizer.encode(row["answer"])) for row in rows
-    ]
-    max_new_tokens = int(task.max_new_tokens or 0)
-    width, places = sizing.choose_shape(tasks, max_new_tokens, has_reward=reward is not None)
-    stop_tokens = find_stop_tokens(model, task.tokenizer)
-    test = _TextTest(names["tasks"], reward, 0, 0, width, places, max_new_tokens, stop_tokens)
+    _require_free_names(names)
+    tokenizer, reward = _Tokenizer(tables), find_reward(names)
+    rows, max_new_tokens = sample_rows(names, rng), int(task.max_new_tokens or 0)
+    test = _TextTest(names["tasks"], reward, 0, 0, 0, 0, max_new_tokens, find_stop_tokens(model, task.tokenizer))
     if reward is not None:
-        validate_reward(test, tasks)
-    elif any(set(one.answer) & set(stop_tokens) for one in tasks):
+        test = fit_reward(test, rows, tokenizer)
+    prompts, completions = [row["prompt"] for row in rows], list(map(test.write_completion, rows))
+    require_same_tokens(tokenizer, task.tokenizer, prompts, completions)
+    tasks = [test.encode(row, tokenizer) for row in rows]
+    width, places = sizing.choose_shape(tasks, max_new_tokens, has_reward=reward is not None)
+    if reward is not None:
+        validate_reward(test, rows, tokenizer)
+    elif any(set(one.answer) & set(test.stop_tokens) for one in tasks):
         raise Invalid(
             Reason.BAD_EVALUATOR, "an answer has the token that ends a text: remove it, because it is implied"
         )
+    require_new_prompts(names, rng, prompts)
     wanted = names.get("PROMPTS")
     return (
-        test,
+        test._replace(width=width, places=places),
         int(wanted) if isinstance(wanted, Integral) else None,
-        [*check_decoding(model), *_check(tasks, tokenizer)],
+        [*check_decoding(model), *check_joined_tokens(prompts, completions, tokenizer)],
     )
 
 
-def _sample_rows(names: Mapping[str, Any], rng: np.random.Generator) -> list[dict[str, Any]]:
-    if not callable(names.get("tasks")):
-        raise Invalid(Reason.BAD_EVALUATOR, "with `tokenizer`, the file must define a function tasks(rng, n)")
-    rows = list(names["tasks"](rng, SAMPLED_TASKS))
-    for row in rows or [None]:
-        if problem := _find_problem(row):
-            why = f"tasks(rng, n) must return dicts with the strings 'prompt' and 'answer', but {problem}"
-            raise Invalid(Reason.BAD_EVALUATOR, f"{why}; found {repr(row)[:80]}")
-    return rows
+def _require_free_names(names: Mapping[str, Any]) -> None:
+    """Raise Invalid if the code that `write_test` adds shares a name with one of the owner's globals."""
+    added = {name: value for name, value in vars(runtime).items() if not name.startswith("__")}
+    added |= dict.fromkeys((TEXT_TEST, "generate", "evaluate"), write_test)
+    used = {node.id for node in ast.walk(ast.parse(inspect.getsource(runtime))) if isinstance(node, ast.Name)}
+    added |= {name: value for name, value in vars(builtins).items() if name in used}
+    if taken := [name for name, value in added.items() if names.get(name, value) is not value]:
+        raise Invalid(Reason.BAD_EVALUATOR, f"rename `{taken[0]}` in your file, because the published test needs it")
 
 
-def _find_problem(row: object) -> str:
-    if not isinstance(row, Mapping):
-        return "a row is no dict"
-    for key in ("prompt", "answer"):
-        if key not in row:
-            return f"a row has no {key!r}"
-        if isinstance(row[key], list):
-            return f"{key!r} is a list: write a chat's messages out as the text of its template"
-        if not isinstance(row[key], str):
-            return f"{key!r} has the type {type(row[key]).__name__}"
-    return "" if row["prompt"] else "a prompt is empty"
+def _require_same_tasks(file: OwnFile, test: _TextTest, tokenizer: _Tokenizer) -> None:
+    """Raise Invalid unless the published file draws and scores the tasks as the owner's own file does."""
 
+    def draw_and_score(names: Mapping[str, Any], rng: np.random.Generator) -> Any:
+        own = names.get(TEXT_TEST) or test._replace(tasks=names["tasks"], reward=names.get("reward"))
+        tasks = own.draw(rng, COMPARED_TASKS, tokenizer)
+        rows = [task.row for task in tasks]
+        scores = [own.score(task.row, own.write_completion(task.row), task.answer) for task in tasks]
+        return [[row["prompt"], row["answer"], own.write_completion(row)] for row in rows], scores
 
-def _check(tasks: Sequence[_Task], tokenizer: _Tokenizer) -> list[str]:
-    """Warn of tasks that a model could memorize, or for which fine-tuning would teach other tokens than the test's."""
-    warnings = []
-    if (distinct := len({task.row["prompt"] for task in tasks})) < MIN_DISTINCT_SHARE * len(tasks):
-        warnings.append(
-            f"Only {distinct:,} of {len(tasks):,} sampled prompts differ, so a model may memorize their answers "
-            "instead of learning the task. Generate more kinds of prompts."
-        )
-    for task in tasks:
-        prompt, answer = task.row["prompt"], task.row["answer"]
-        if tokenizer.start + tokenizer.encode(prompt + answer) != task.prompt + task.answer:
-            return [
-                *warnings,
-                f"The prompt {prompt[-30:]!r} and its answer {answer[:30]!r} share a token when they are joined, so "
-                "SFTTrainer teaches other tokens than the test expects. End the prompt with punctuation, and put any "
-                "space at the start of the answer.",
-            ]
-    return warnings
+    require_same_result(file, write_test(file, test), "tasks", lambda one: one.run_seeded(bytes(16), draw_and_score))
 
 
 def _describe(test: _TextTest, rounds: int) -> dict[str, str]:
     scored = "the share that greedy generation answers with exactly your answer's tokens"
     if test.reward is not None:
         scored = f"the mean `reward` of greedy completions of up to {test.max_new_tokens} tokens"
-    return {
+    notes = {
         "text": f"a round has {test.prompts:,} prompts, in texts of up to {test.width} tokens; the score is {scored}",
         "provable gain": f"{sizing.describe_provable_gain(test.prompts, rounds)}. {sizing.PROMPTS_ADVICE}",
     }
+    if test.reward is None and not test.is_causal:
+        notes["passes"] = "one for each token of an answer, because other weights might let a token see later ones"
+    if test.answer_format != "{}":
+        notes["completions"] = f"`reward` wants {test.answer_format.format('…')!r}, so contributors train on that"
+    return notes

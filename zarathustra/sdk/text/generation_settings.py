@@ -1,20 +1,18 @@
 """Compares what a buyer's `generate` would do with the plain greedy generation that operators run."""
 
+import re
 from typing import Any, Final
 
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 
-# The settings that change a completion even with `do_sample=False`, and the values with which they do not.
-NEUTRAL_SETTINGS: Final[dict[str, object]] = {
-    "num_beams": 1,
-    "repetition_penalty": 1,
-    "no_repeat_ngram_size": 0,
-    "min_length": 0,
-    "min_new_tokens": 0,
-    **dict.fromkeys(("bad_words_ids", "suppress_tokens", "begin_suppress_tokens", "sequence_bias", "stop_strings")),
-    **dict.fromkeys(("forced_bos_token_id", "forced_eos_token_id")),
-}
+# Settings that do not change a completion with `do_sample=False` and `max_new_tokens`. Any other one may.
+HARMLESS_SETTINGS: Final = re.compile(
+    r"^(_|output_|return_|top_|max_(length|new_tokens)$)|cache|compile|assistant|_token_id$|_cutoff$|_version$|"
+    r"^(do_sample|temperature|min_p|typical_p|length_penalty|early_stopping|renormalize_logits|low_memory)$"
+)
+FORCED_TOKENS: Final = ("forced_bos_token_id", "forced_eos_token_id")
+FACTORS: Final = re.compile(r"repetition_penalty$|^num_|^guidance_scale$")  # 1 turns these off, and 0 all others
 
 
 def find_stop_tokens(model: Any, tokenizer: Any) -> list[int]:
@@ -31,11 +29,24 @@ def find_stop_tokens(model: Any, tokenizer: Any) -> list[int]:
 
 
 def check_decoding(model: Any) -> list[str]:
+    """Warn of the settings in which the model's generation_config differs from a default one, if they matter."""
     config = model.generation_config
-    changed = [name for name, neutral in NEUTRAL_SETTINGS.items() if getattr(config, name, None) not in (None, neutral)]
+    default = type(config)().to_dict()
+    changed = [
+        name
+        for name, value in config.to_dict().items()
+        if value != default.get(name, value) and _changes_completions(name, value)
+    ]
     if not changed:
         return []
     return [
         f"The model's generation_config sets {', '.join(changed)}, but operators always take the likeliest token. To "
         "get their score from `generate`, turn that off."
     ]
+
+
+def _changes_completions(name: str, value: object) -> bool:
+    if name in FORCED_TOKENS:
+        return value is not None
+    is_off = value in (None, 1) if FACTORS.search(name) else not value
+    return not is_off and not HARMLESS_SETTINGS.search(name)

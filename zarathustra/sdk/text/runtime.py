@@ -14,6 +14,8 @@ from typing import NamedTuple as _NamedTuple
 import numpy as _np
 
 _MAX_DRAWS = 100
+# TRL passes these keywords to a reward function. Operators train nothing, and keep no logs.
+_TRAINER_KEYWORDS = {"trainer_state": None, "log_metric": lambda *_, **__: None, "log_extra": lambda *_, **__: None}
 
 
 class _Tokenizer:
@@ -53,7 +55,7 @@ class _Tokenizer:
 class _Task(_NamedTuple):
     row: dict[str, _Any]
     prompt: list[int]
-    answer: list[int]
+    answer: list[int]  # the tokens of the owner's completion
 
 
 class _TextTest(_NamedTuple):
@@ -67,6 +69,9 @@ class _TextTest(_NamedTuple):
     places: int
     max_new_tokens: int
     stop_tokens: list[int]
+    is_causal: bool = False  # proven, for all weights, so the model's input may contain the answer
+    answer_format: str = "{}"  # turns an answer into a completion that `reward` accepts
+    trainer_keywords: tuple[str, ...] = ()  # those that `reward` takes
 
     def evaluate(self, model: _Any, rng: _Any, data: _Any) -> _Any:
         tokenizer = _Tokenizer(data)
@@ -81,22 +86,35 @@ class _TextTest(_NamedTuple):
         found: list[_Task] = []
         for _ in range(_MAX_DRAWS):
             for row in self.tasks(rng, count - len(found)):
-                task = _Task(row, tokenizer.start + tokenizer.encode(row["prompt"]), tokenizer.encode(row["answer"]))
+                task = self.encode(row, tokenizer)
                 if task.prompt and self._fits(task):
                     found.append(task)
             if len(found) >= count:
                 return found[:count]
         raise ValueError("tasks(rng, n) returns too few tasks that are short enough")
 
+    def encode(self, row: dict[str, _Any], tokenizer: _Tokenizer) -> _Task:
+        prompt = tokenizer.start + tokenizer.encode(row["prompt"])
+        return _Task(row, prompt, tokenizer.encode(self.write_completion(row)))
+
+    def write_completion(self, row: dict[str, _Any]) -> str:
+        """Return what a perfect model writes. Without `reward`, that is always the answer."""
+        if self.reward is not None and "completion" in row:
+            return str(row["completion"])
+        return self.answer_format.format(row["answer"])
+
     def match(self, model: _Any, tasks: list[_Task]) -> _Any:
-        """Return whether greedy generation would write exactly each answer, and then stop. One pass decides that."""
-        texts = [task.prompt + task.answer for task in tasks]
-        predicted = self._predict(model, texts, [len(task.prompt) - 1 for task in tasks])
+        """Return whether greedy generation writes exactly each answer, and then stops."""
+        if self.is_causal:  # one pass over the prompt and the answer decides that
+            texts = [task.prompt + task.answer for task in tasks]
+            predicted = self._predict(model, texts, [len(task.prompt) - 1 for task in tasks])
+        else:
+            predicted = self._replace(max_new_tokens=self.places).complete(model, tasks)
         results = []
         for task, tokens in zip(tasks, predicted, strict=True):
             length = len(task.answer)
-            stops = length == self.max_new_tokens or tokens[length] in self.stop_tokens
-            results.append(tokens[:length] == task.answer and stops)
+            is_right = tokens[:length] == task.answer
+            results.append(is_right and (length == self.max_new_tokens or tokens[length] in self.stop_tokens))
         return _np.array(results, float)
 
     def complete(self, model: _Any, tasks: list[_Task]) -> list[list[int]]:
@@ -112,18 +130,21 @@ class _TextTest(_NamedTuple):
     def score(self, row: dict[str, _Any], completion: str, tokens: list[int]) -> float:
         """Return a reward from 0 to 1. A text on which the verifier fails is wrong, and must not cost the bond."""
         try:
-            reward = float(self.call_reward(row, completion, tokens) or 0)
+            reward = float(self.call_reward(row, [completion], [tokens])[0] or 0)
         except MemoryError:  # it depends on the machine
             raise
         except Exception:  # noqa: BLE001
             return 0.0
         return min(reward, 1.0) if reward > 0 else 0.0  # NaN is not above 0
 
-    def call_reward(self, row: dict[str, _Any], completion: str, tokens: list[int]) -> _Any:
-        """Call the owner's function for one completion, with the keywords of TRL's GRPOTrainer."""
-        columns = {name: [value] for name, value in row.items() if name not in ("prompt", "completion")}
+    def call_reward(self, row: dict[str, _Any], completions: list[str], tokens: list[list[int]]) -> _Any:
+        """Call the owner's function on completions of one prompt, as TRL's GRPOTrainer does."""
+        names = [name for name in row if name not in ("prompt", "completion", "completion_ids")]
+        keywords: dict[str, _Any] = {name: [row[name]] * len(completions) for name in names}
+        keywords.update({name: _TRAINER_KEYWORDS[name] for name in self.trainer_keywords})
+        prompts = [row["prompt"]] * len(completions)
         reward: _Any = self.reward
-        return reward(prompts=[row["prompt"]], completions=[completion], completion_ids=[tokens], **columns)[0]
+        return reward(prompts=prompts, completions=completions, completion_ids=tokens, **keywords)
 
     def generate(self, rng: _Any, count: int, data: _Any) -> tuple[_Any, _Any, _Any]:
         """Return the model's two inputs, and the right token at each place, for training with cross entropy."""

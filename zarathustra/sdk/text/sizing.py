@@ -51,7 +51,9 @@ def with_prompts(test: _TextTest, prompts: int, vocabulary: int) -> _TextTest:
 
 
 def count_calls(test: _TextTest) -> int:
-    passes = 1 if test.reward is None else test.max_new_tokens
+    passes = test.max_new_tokens
+    if test.reward is None:
+        passes = 1 if test.is_causal else test.places
     return passes * ceil(test.prompts / test.texts_in_call)
 
 
@@ -60,9 +62,9 @@ def fit_prompts(test: _TextTest, architecture: Architecture, vocabulary: int, wa
     sized = (with_prompts(test, prompts, vocabulary) for prompts in range(wanted or MAX_PROMPTS, 0, -1))
     largest = next((candidate for candidate in sized if _fits(candidate, architecture, vocabulary)), None)
     if largest is None:
-        remedy = (
-            "shorten the prompts" if test.reward is None else "shorten them, or remove `reward` to test exact answers"
-        )
+        remedy = "shorten the prompts and answers"
+        if test.reward is not None:
+            remedy += ", or remove `reward` to test exact answers"
         why = f"operators cannot afford this model on even one text of {test.width} tokens in a round"
         raise Invalid(Reason.TOO_EXPENSIVE, f"{why}: {remedy}")
     if wanted and largest.prompts < wanted:

@@ -16,13 +16,14 @@ from zarathustra.converters.loading import summarize
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.scoring.owner_code.arrays import Array
+from zarathustra.sdk.projects.tokenizer_files import SINGLE_DIGITS, list_byte_letters
 from zarathustra.sdk.text.runtime import _Tokenizer
 
 SUPPORTED: Final = "Operators can reproduce only a byte-level BPE tokenizer like that of GPT-2 or SmolLM2"
 WHITE_SPACE: Final = "\t-\r \x85\xa0\u1680\u2000-\u200a\u2028\u2029\u202f\u205f\u3000"
 # How GPT-2 splits a text into words, with the classes of letters, numbers and spaces.
 WORDS: Final = "'s|'t|'re|'ve|'m|'ll|'d| ?[{L}]+| ?[{N}]+| ?[^{S}{L}{N}]+|[{S}]+(?![^{S}])|[{S}]+"
-SINGLE_DIGITS: Final = {"type": "Digits", "individual_digits": True}
+NO_MERGE: Final = (-1, -1, -1)  # a data file cannot hold an empty table
 SPACED_PUNCTUATION: Final = "Is it ? No , it 's not ."  # some tokenizers remove these spaces when they decode
 
 
@@ -49,7 +50,7 @@ def tabulate(tokenizer: Any) -> dict[str, Array]:
         raise Invalid(Reason.BAD_ARGUMENT, f"the tokenizer {feature}. {SUPPORTED}")
 
     vocabulary, added = file["model"]["vocab"], {token["content"]: token["id"] for token in file["added_tokens"]}
-    letters, numbers, byte_letters = _spell_category("L"), _spell_category("N"), _list_byte_letters()
+    letters, numbers, byte_letters = _spell_category("L"), _spell_category("N"), list_byte_letters()
     separate = [*map(re.escape, sorted(added, key=len, reverse=True)), *([f"[{numbers}]"] if earlier_steps else [])]
     table = {
         "start": tokenizer("")["input_ids"],
@@ -66,13 +67,13 @@ def tabulate(tokenizer: Any) -> dict[str, Array]:
         "tokenizer.table": np.frombuffer(json.dumps(table).encode(), np.uint8),
         "tokenizer.spellings": np.frombuffer(b"".join(spellings), np.uint8),
         "tokenizer.ends": np.cumsum([0, *map(len, spellings)]),
-        "tokenizer.merges": np.array(merges).T,
+        "tokenizer.merges": np.array(merges or [NO_MERGE]).T,
     }
 
 
-def require_same_tokens(ours: _Tokenizer, tokenizer: Any, rows: Sequence[Mapping[str, Any]]) -> None:
+def require_same_tokens(ours: _Tokenizer, tokenizer: Any, prompts: list[str], answers: list[str]) -> None:
     """Raise Invalid unless operators encode and decode these tasks as the owner's tokenizer does."""
-    prompts, answers = [row["prompt"] for row in rows], [SPACED_PUNCTUATION, *(row["answer"] for row in rows)]
+    answers = [SPACED_PUNCTUATION, *answers]
     for text, tokens in zip(prompts, tokenizer(prompts)["input_ids"], strict=True):
         if ours.start + ours.encode(text) != tokens:
             raise _refuse_text("encode the prompt", text)
@@ -107,13 +108,6 @@ def _find_unsupported_feature(file: Mapping[str, Any], earlier_steps: list[Any],
 def _list_steps(stage: Any, key: str) -> list[Any]:
     """Return the steps of a tokenizer's stage, which may be missing, one step, or a sequence of them."""
     return list(stage.get(key, [stage])) if stage else []
-
-
-def _list_byte_letters() -> list[str]:
-    """Return the letter that stands for each byte in the vocabulary. Invisible bytes get the letters from 256 on."""
-    visible = {*range(33, 127), *range(161, 173), *range(174, 256)}
-    substitutes = iter(range(256, 512))
-    return [chr(byte if byte in visible else next(substitutes)) for byte in range(256)]
 
 
 def _list_spellings(file: Mapping[str, Any], byte_letters: Sequence[str]) -> list[bytes]:

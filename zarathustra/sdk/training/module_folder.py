@@ -114,8 +114,8 @@ def generate_data(
 def generate_tasks(folder: str | PathLike[str], n: int, *, trust_owner: bool = False) -> list[dict[str, Any]]:
     """Return fresh rows of text from the owner's `tasks(rng, n)`, which runs in the sandbox.
 
-    Each row has "prompt", "answer", and the owner's other columns. It repeats the answer as "completion", so the rows
-    suit both TRL's SFTTrainer and its GRPOTrainer.
+    Each row has "prompt", "answer", the owner's other columns, and as "completion" what a perfect model writes. So the
+    rows suit both TRL's SFTTrainer and its GRPOTrainer.
 
     Args:
         folder: A pulled project that was created with a `tokenizer`.
@@ -133,7 +133,7 @@ def generate_tasks(folder: str | PathLike[str], n: int, *, trust_owner: bool = F
     if not has_text_tasks(source):
         raise Invalid(Reason.BAD_EVALUATOR, "this project has no text tasks: try `zarathustra.generate_data`")
     with closing(_open_evaluator(folder, source, trust_owner=trust_owner)) as evaluator:
-        return [{**row, "completion": row["answer"]} for row in fetch_tasks(evaluator, n)]
+        return fetch_tasks(evaluator, n)
 
 
 def _open_evaluator(folder: str | PathLike[str], source: bytes, *, trust_owner: bool) -> LocalEvaluator:

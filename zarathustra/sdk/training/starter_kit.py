@@ -67,6 +67,7 @@ from zarathustra.sdk.projects.packed_code import (
 from zarathustra.sdk.projects.pulled_folder import is_pulled, record_pull, update_folder
 from zarathustra.sdk.projects.quotes import fetch_best_offer
 from zarathustra.sdk.projects.scoring import is_in_competition
+from zarathustra.sdk.projects.tokenizer_files import build_tokenizer_files
 from zarathustra.sdk.projects.win_notes import write_notes_file
 from zarathustra.sdk.submissions.retrying import Notice, Notify, build_warning, log_notice
 from zarathustra.sdk.training.all_rows import describe_pull, download_hosted_rows
@@ -88,8 +89,9 @@ COLLAPSED_CHAMPION: Final = (
 UNUSABLE_FOLDER: Final = f"\n**The folder of `save_pretrained` does not hold this whole model.** {SUBMIT_MODULE}.\n"
 TEXT_ADVICE: Final = """\
 Operators score the answers that the model writes with greedy decoding. `zarathustra.generate_tasks(".", 2000)` returns
-fresh rows of text from the sandbox, for TRL's `SFTTrainer`. If `evaluator.py` has a function `reward`, you can give it
-to `GRPOTrainer`. **That runs the owner's code with all your rights, so read the file first.**
+fresh rows of text from the sandbox, for TRL's `SFTTrainer`. Pass it the project's tokenizer, whose end token may differ
+from the base model's: `processing_class=AutoTokenizer.from_pretrained(".")`. If `evaluator.py` has a function `reward`,
+you can give it to `GRPOTrainer`. **That runs the owner's code with all your rights, so read the file first.**
 
 """
 ANY_PATH: Final = re.compile("(.+)")
@@ -163,6 +165,7 @@ async def _pull_files(
     packages = find_packages(artefacts.evaluator, artefacts.data)
     _warn_of_hidden_code(contents, packages, notify)
     contents |= kit
+    contents |= build_tokenizer_files(artefacts.evaluator, artefacts.data)
     contents |= await fetch_leaderboard_files(reader, project_id, spec)
     additions = [describe_saving(spec, artefacts.base)]
     if champion is not None:

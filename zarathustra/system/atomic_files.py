@@ -19,6 +19,7 @@ PRIVATE = 0o600
 SHARED = 0o666  # less the umask, as for any new file
 # Errors from network, cloud and USB drives that do not support hard links or syncing folders.
 REFUSALS = frozenset({errno.EPERM, errno.EINVAL, errno.ENOSYS, errno.ENOTSUP, errno.EOPNOTSUPP})
+_NAME_PREFIX = 59  # characters of up to four bytes, so that a temporary name fits into the usual 255 bytes
 
 Content = bytes | Iterable[bytes]  # whole, or in blocks
 
@@ -56,7 +57,7 @@ def replace_file(path: Path, content: Content, *, mode: int) -> None:
 
 @contextmanager
 def _temporary_file(path: Path, content: Content, mode: int) -> Iterator[Path]:
-    draft = path.with_name(f".{path.name}.{secrets.token_hex(8)}")
+    draft = path.with_name(f".{path.name[:_NAME_PREFIX]}.{secrets.token_hex(8)}")
     write_new(draft, content, mode=mode)
     try:
         yield draft

@@ -1,4 +1,4 @@
-"""The packed files of an `evaluator/10`, and the manifest that describes them.
+"""The packed files of an evaluator, and the manifest that describes them.
 
     {"libraries": [{"name": "gymnasium", "version": "1.4.0", "licence": "MIT", "paths": ["gymnasium", …]}],
      "stubs": ["pygame"], "precompile": ["gymnasium/__init__.py", …]}
@@ -65,7 +65,8 @@ class Packages:
     @property
     def own_files(self) -> list[str]:
         """The paths of the files that belong to no library."""
-        return [path for path in self.files if not any(library.holds(path) for library in self.manifest.libraries)]
+        claimed = {path for library in self.manifest.libraries for path in library.paths}
+        return [path for path in self.files if path.partition("/")[0] not in claimed]
 
 
 def write_packages(files: Mapping[str, bytes], manifest: Manifest) -> bytes:

@@ -1,10 +1,14 @@
-"""Shows the code that an `evaluator/10` packs: to its owner before publishing, and to contributors after a pull."""
+"""Shows the code that an evaluator packs: to its owner before publishing, and to contributors after a pull."""
 
 from collections.abc import Sequence
 from contextlib import suppress
+from dataclasses import dataclass, replace
+from functools import cache
 from importlib.metadata import distributions
 from pathlib import Path
 from typing import Final
+
+from packaging.utils import canonicalize_name
 
 from zarathustra.core.decoding import decode_leniently
 from zarathustra.core.errors import Invalid
@@ -45,6 +49,28 @@ registry may be the owner's too. Install only those that you know.
 | library | licence | compared with your installation |
 | --- | --- | --- |
 """
+
+
+@dataclass(frozen=True)
+class Comparison:
+    """A packed library, and those of its files that differ from an installed copy of the same version."""
+
+    library: Library
+    is_installed: bool
+    file_count: int  # without its metadata
+    changed: Sequence[str]
+
+    @property
+    def title(self) -> str:
+        return f"{self.library.name} {self.library.version}"
+
+    @property
+    def verdict(self) -> str:
+        if not self.is_installed:
+            return "not compared, because you lack this version"
+        if not self.file_count:
+            return "not compared, because no packed code is listed under it"
+        return f"**differs** in {len(self.changed)} of its files, which `pull` names" if self.changed else "the same"
 
 
 def find_packages(evaluator: bytes, data: bytes) -> Packages | None:
@@ -95,9 +121,9 @@ def unpack(packages: Packages, folder: Path) -> list[Path]:
 def check_pulled_code(packages: Packages) -> list[str]:
     """Return warnings about code that is not what it seems: changed libraries, and encodings that hide statements."""
     warnings = [
-        f"The packed {library.name} {library.version} differs from your installed one in {', '.join(changed)}."
-        for library in packages.manifest.libraries
-        if (changed := list_changed_files(packages, library))
+        f"The packed {found.title} differs from your installed one in {', '.join(found.changed)}."
+        for found in compare_libraries(packages)
+        if found.changed
     ]
     for path in packages.files:
         if path.endswith(".py"):
@@ -112,8 +138,7 @@ def describe_environment(evaluator: bytes) -> str:
 
 def write_brief_section(packages: Packages) -> str:
     rows = [
-        f"| `{library.name} {library.version}` | `{library.licence}` | {_compare(packages, library)} |"
-        for library in packages.manifest.libraries
+        f"| `{found.title}` | `{found.library.licence}` | {found.verdict} |" for found in compare_libraries(packages)
     ]
     return BRIEF_SECTION.format(
         own=OWN_FILES if packages.own_files else "The owner has packed no other files than the libraries'.",
@@ -121,28 +146,34 @@ def write_brief_section(packages: Packages) -> str:
     )
 
 
-def list_changed_files(packages: Packages, library: Library) -> Sequence[str] | None:
-    """Return a library's packed files that differ from the installed ones, or None if that version is not installed."""
-    installed = next((one for one in distributions(name=library.name) if one.version == library.version), None)
-    if installed is None:
-        return None
+def compare_libraries(packages: Packages) -> list[Comparison]:
+    """Compare the packed libraries with the installed ones. Each file is read once, whatever the manifest repeats."""
+    libraries = _merge_repeats(packages.manifest.libraries)
+    names = {canonicalize_name(library.name) for library in libraries}
+    installed = {name: list(distributions(name=name)) for name in names}
     # A namespace package is shared, so one of its files may belong to another of the packed libraries.
-    sharing = [one.name for one in packages.manifest.libraries if set(one.paths) & set(library.paths)]
-    known = {file.as_posix(): file for name in sharing for one in distributions(name=name) for file in one.files or ()}
-    return [
-        path
-        for path, member in packages.files.items()
-        if library.holds(path)
-        and not _is_metadata(path)
-        and (path not in known or _read_installed(Path(str(known[path].locate()))) != member.read())
-    ]
+    known = {file.as_posix(): file for found in installed.values() for one in found for file in one.files or ()}
+
+    @cache
+    def differs(path: str) -> bool:
+        return path not in known or _read_installed(Path(str(known[path].locate()))) != packages.files[path].read()
+
+    comparisons = []
+    for library in libraries:
+        is_installed = any(one.version == library.version for one in installed[canonicalize_name(library.name)])
+        paths = [path for path in packages.files if library.holds(path) and not _is_metadata(path)]
+        changed = list(filter(differs, paths)) if is_installed else []
+        comparisons.append(Comparison(library, is_installed, len(paths), changed))
+    return comparisons
 
 
-def _compare(packages: Packages, library: Library) -> str:
-    changed = list_changed_files(packages, library)
-    if changed is None:
-        return "not compared, because you lack this version"
-    return f"**differs** in {len(changed)} of its files, which `pull` names" if changed else "the same"
+def _merge_repeats(libraries: Sequence[Library]) -> list[Library]:
+    merged: dict[tuple[str, str], Library] = {}
+    for library in libraries:
+        key = canonicalize_name(library.name), library.version
+        first = merged.get(key, library)
+        merged[key] = replace(first, paths=sorted({*first.paths, *library.paths}))
+    return list(merged.values())
 
 
 def _is_metadata(path: str) -> bool:

@@ -60,3 +60,21 @@ def test_owner_is_warned_of_copyleft():
     (warning,) = check_licences(pack({"pluggy/a.py": ""}, licence="GPL-3.0-or-later"))
     assert "pluggy under a copyleft licence" in warning
     assert check_licences(pack({})) == []
+
+
+def test_library_without_packed_code_is_not_called_the_same():
+    assert "not compared, because no packed code" in write_brief_section(pack({"impostor/__init__.py": ""}))
+
+
+def test_repeated_library_is_compared_once(monkeypatch):
+    read = []
+    monkeypatch.setattr("zarathustra.sdk.projects.packed_code._read_installed", read.append)
+    libraries = [Library(name, pluggy.__version__, "MIT", ["pluggy"]) for name in 50 * ["pluggy", "Pluggy"]]
+
+    assert len(check_pulled_code(read_packages(packed_data(INSTALLED, Manifest(libraries))))) == len(read) == 1
+
+
+def test_longest_names_are_unpacked(tmp_path):
+    names = ["a" * 255, "\U00020000" * 63]
+    unpack(pack(dict.fromkeys(names, "")), tmp_path)
+    assert sorted(path.name for path in (tmp_path / "packed-code/owner").iterdir()) == names

@@ -27,8 +27,8 @@ class Settings(GasSettings, TaskServiceSettings):
         default=(),
     )
     formats: tuple[str, ...] = setting(
-        "new formats to propose scores for, once all operators have upgraded: those in the network file; the formats "
-        "up to `evaluator/11` and `architecture/5` are always on",
+        "formats to propose scores for: those in the network file, or all if this is empty; the formats up to "
+        "`evaluator/11` and `architecture/5` are always on",
         default=(),
     )
     sweep_seconds: float = setting("interval at which the RPC node is polled for open tasks", default=30.0)

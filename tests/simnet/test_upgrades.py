@@ -7,6 +7,7 @@ import pytest
 from tests.kit.scoring.artefacts import PYTHON_EVALUATOR
 from tests.kit.scoring.goal_projects import ARCHITECTURE, BASE, goal_evaluator, goal_weights
 from tests.kit.scoring.holdout import TRAINING_FILE, holdout_evaluator, mean_evaluator
+from tests.kit.scoring.packed_projects import packed_data, packed_request
 from tests.kit.simnet import evaluator
 from tests.kit.simnet.accounts import OWNER_KEY
 from tests.kit.simnet.net import Simnet
@@ -20,6 +21,7 @@ from zarathustra.core.outcomes import Code, Outcome
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Topic
 from zarathustra.formats.evaluators.holdout import BLOCKS, find_holdout
+from zarathustra.formats.versions import EVALUATOR_12, STANDARD_FORMATS
 from zarathustra.operator.assessment import Assessor, Evaluate
 from zarathustra.wire.evaluator import EvaluateRequest, EvaluateResult
 
@@ -66,17 +68,30 @@ STANDARD = {
 
 
 @pytest.mark.parametrize("name", STANDARD)
-async def test_standard_format_is_certified_without_a_setting(net: Simnet, name: str) -> None:
+async def test_standard_format_is_certified_without_being_listed(net: Simnet, name: str) -> None:
     for operator in net.operators:
-        net.add(f"performer-{operator.number}", build_performer(operator, formats=()))
+        net.add(f"performer-{operator.number}", build_performer(operator, formats=("evaluator/12",)))
     assert await settle_baseline(net, STANDARD[name]) == (Outcome.NOT_IMPROVED, {Code.VALID})
 
 
-async def test_goal_is_certified_without_a_setting(net: Simnet) -> None:
+async def test_goal_is_certified_without_being_listed(net: Simnet) -> None:
     for operator in net.operators:
-        net.add(f"performer-{operator.number}", build_performer(operator, formats=()))
+        net.add(f"performer-{operator.number}", build_performer(operator, formats=("evaluator/12",)))
     files = {"architecture_cid": ARCHITECTURE, "parameters_cid": goal_weights(0.5)}
     assert await settle_baseline(net, goal_evaluator(), **files) == (Outcome.NOT_IMPROVED, {Code.VALID})
+
+
+@pytest.mark.parametrize(("formats", "outcome"), [(STANDARD_FORMATS, Outcome.EXPIRED), ((), Outcome.NOT_IMPROVED)])
+async def test_evaluator_12_is_certified_unless_formats_omits_it(
+    net: Simnet, formats: tuple[str, ...], outcome: Outcome
+) -> None:
+    for operator in net.operators:
+        net.add(f"performer-{operator.number}", build_performer(operator, formats=formats))
+    data = packed_data({"lab.py": ""})
+    await net.open_client(OWNER_KEY).writer.add(data)
+    raw = packed_request(data, "loss = (model(x) - x) ** 2", EVALUATOR_12).evaluator
+    files = {"architecture_cid": ARCHITECTURE, "parameters_cid": goal_weights(0.5)}
+    assert (await settle_baseline(net, raw, **files))[0] == outcome
 
 
 @pytest.mark.usefixtures("hidden_is_new")
@@ -85,7 +100,7 @@ async def test_goal_is_certified_without_a_setting(net: Simnet) -> None:
 )
 async def test_new_format_is_certified_once_one_operator_enables_it(net: Simnet, enabling: int, result: object) -> None:
     for position, operator in enumerate(net.operators):
-        formats = ("evaluator/2",) if position < enabling else ()
+        formats = ("evaluator/2",) if position < enabling else ("evaluator/3",)
         net.add(f"performer-{operator.number}", build_performer(operator, formats=formats))
     assert await settle_baseline(net, holdout_evaluator()) == result
 

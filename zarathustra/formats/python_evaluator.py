@@ -22,7 +22,7 @@ may import more (see `python_imports`), pass booleans and empty batches, and wri
 An `evaluator/7` is an extended evaluator that returns one score per round, and may import `random`. With
 `HANDLES_NON_FINITE = True`, it receives the model's NaN and infinite outputs, which otherwise make the model invalid.
 
-An `evaluator/10` also has Python packages in its data file (see `packages`), and its imports are checked when they run.
+`evaluator/10` and `evaluator/12` have Python packages in the data file (see `packages`), and check imports as they run.
 Its `evaluate` gets `data` only if that file has other arrays too.
 
 The first character tells Python from JSON, because every JSON evaluator starts with a brace.
@@ -130,12 +130,12 @@ def parse_python_evaluator(raw: bytes, engine: str = CPU, *, is_extended: bool =
     tree, is_bit_exact = _parse(raw), get_engine_or_cpu(engine).is_bit_exact
     imports = dict(iter_imports(remove_unreachable_blocks(tree) if is_extended else tree))
     _validate_level(raw, tree, is_declared=imports.pop(versions.__name__, None) is not None)
-    has_goal, has_packages = versions.has_goal(raw), versions.has_packages(raw)
+    has_goal, package_format = versions.has_goal(raw), versions.find_package_format(raw)
     if has_goal and not is_extended:
         raise _invalid(f"{versions.find_declared_format(raw)} needs architecture/4 or later")
     basic_imports = EXACT_IMPORTS if is_bit_exact else ALLOWED_IMPORTS
     extended_imports = GOAL_IMPORTS if has_goal else EXTENDED_IMPORTS
-    if not has_packages:
+    if not package_format:
         validate_imports(imports, extended_imports if is_extended else basic_imports)
     constants = dict(_iter_constants(tree, list_extended_constants(raw) if is_extended else CONSTANTS))
     if has_goal and constants.keys() & {"LOSS_RANGE", "DIFFERENCE_RANGE"}:
@@ -143,7 +143,7 @@ def parse_python_evaluator(raw: bytes, engine: str = CPU, *, is_extended: bool =
     if constants.get("DATA") != find_named_cid(raw):
         raise _invalid('DATA is not a CID on a line of its own, such as DATA = "bafk…"')
     has_data = constants.get("DATA") is not None
-    _validate_function(tree, has_data=has_data, has_packages=has_packages)
+    _validate_function(tree, has_data=has_data, package_format=package_format)
     if not is_bit_exact and constants.keys() & {"CALLS", "DIFFERENCE_RANGE", "GRID"}:
         raise _invalid(f"CALLS, DIFFERENCE_RANGE and GRID need the engine {EXACT}")
     low = MIN_DEALT_SAMPLES if (has_data or "CALLS" in constants) and is_bit_exact else MIN_SAMPLES
@@ -191,7 +191,7 @@ def _validate_level(raw: bytes, tree: ast.Module, *, is_declared: bool) -> None:
     `evaluator/3` are checked. Other evaluators may use the name `LEVEL` for anything.
     """
     level = versions.find_level(raw)
-    goal_format = "EVALUATOR_10" if versions.has_packages(raw) else "EVALUATOR_7"
+    goal_format = (versions.find_package_format(raw) or versions.EVALUATOR_7).upper().replace("/", "_")
     imports_goal = any(_imports_format(node, goal_format) for node in tree.body)
     if is_declared and level is None and not (imports_goal and versions.has_goal(raw)):
         declaration = versions.GOAL_DECLARATION if b"EVALUATOR_7" in raw else versions.DECLARATION
@@ -208,11 +208,11 @@ def _imports_format(node: ast.stmt, name: str) -> bool:
     return any(alias.name == name for alias in node.names)
 
 
-def _validate_function(tree: ast.Module, *, has_data: bool, has_packages: bool) -> None:
-    if has_packages and not has_data:
-        raise _invalid(f"{versions.EVALUATOR_10} needs DATA, which holds its packages")
+def _validate_function(tree: ast.Module, *, has_data: bool, package_format: str) -> None:
+    if package_format and not has_data:
+        raise _invalid(f"{package_format} needs DATA, which holds its packages")
     names = ("model", "rng", "data") if has_data else ("model", "rng")
-    counts = (2, 3) if has_packages else (len(names),)
+    counts = (2, 3) if package_format else (len(names),)
     for node in tree.body:
         if isinstance(node, ast.FunctionDef) and node.name == "evaluate":
             if len(node.args.posonlyargs) + len(node.args.args) not in counts:

@@ -52,6 +52,8 @@ _FOR_PACKAGES: Final = (
 )  # fmt: skip
 # With `evaluator/10`, whose imports are checked when they run. The sandbox still has no files, threads or entropy.
 PACKAGE_IMPORTS: Final = GOAL_IMPORTS.union(_FOR_PACKAGES)
+# With `evaluator/12`. Its `_thread` has only locks, and its `zoneinfo` finds only the zones of a packed `tzdata`.
+WIDER_PACKAGE_IMPORTS: Final = PACKAGE_IMPORTS | {"_thread", "linecache", "zoneinfo"}
 
 _REMEDIES: Final = {
     "random": "sample from the argument `rng`, which is a NumPy Generator, or create the project with a goal",

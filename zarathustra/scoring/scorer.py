@@ -18,7 +18,7 @@ from zarathustra.core.promotion import ModelRun
 from zarathustra.core.reasons import Reason
 from zarathustra.formats.engines import ENGINE_SPECS, EXACT, EngineSpec, find_engine
 from zarathustra.formats.python_evaluator import PythonEvaluator
-from zarathustra.formats.versions import has_packages
+from zarathustra.formats.versions import PACKAGE_FORMATS, find_package_format
 from zarathustra.sandbox.process import SandboxedProcess, start_sandboxed
 from zarathustra.scoring.jobs import (
     MAX_ENGINE_ANSWER_BYTES,
@@ -147,10 +147,10 @@ class Scorer:
         self._pinned_worker = Worker(pinned_program)
         self._engines = BoundedDict[bytes, EngineSpec](MAX_KNOWN_ARCHITECTURES)
         self._runners = {  # each starts its zygote on first use
-            (solvers, packages): create_runner(
-                has_solvers=solvers, has_packages=packages, environment=code_environment, interpreter=code_interpreter
+            (solvers, name): create_runner(
+                has_solvers=solvers, package_format=name, environment=code_environment, interpreter=code_interpreter
             )
-            for solvers, packages in product((False, True), repeat=2)
+            for solvers, name in product((False, True), ("", *PACKAGE_FORMATS))
         }
         self.engine = ""  # the engine name reported by the worker of the last job
 
@@ -359,7 +359,7 @@ class Scorer:
         """Return the runner for a Python evaluator. Raises Retry(NO_SCIPY) if it needs SciPy and that is missing."""
         if declared.has_solvers and find_spec("scipy") is None:
             raise Retry(Reason.NO_SCIPY, "this project's evaluator needs scipy")
-        return self._runners[declared.has_solvers, has_packages(job.evaluator)]
+        return self._runners[declared.has_solvers, find_package_format(job.evaluator)]
 
 
 async def _load(worker: Worker, job: ScoringJob) -> float:

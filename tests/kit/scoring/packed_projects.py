@@ -1,11 +1,11 @@
-"""A tiny `evaluator/10` project that needs no torch: that of `goal_projects`, with packages."""
+"""A tiny project that needs no torch: that of `goal_projects`, with packages."""
 
 import numpy as np
 from safetensors.numpy import save
 
 from tests.kit.scoring.goal_projects import goal_evaluator, goal_request
 from zarathustra.formats.packages.contents import TENSOR, Manifest, write_packages
-from zarathustra.formats.versions import GOAL_DECLARATION, PACKAGES_DECLARATION
+from zarathustra.formats.versions import EVALUATOR_10
 from zarathustra.store.unixfs import compute_cid
 
 
@@ -19,8 +19,7 @@ def packed_data(files, manifest=None):
     return wrap_archive(write_packages(contents, manifest or Manifest()))
 
 
-def packed_request(data, body="import lab\nloss = (model(x) - x) ** 2", **changes):
+def packed_request(data, body="import lab\nloss = (model(x) - x) ** 2", package_format=EVALUATOR_10, **changes):
     evaluator = goal_evaluator(body, f'DATA = "{compute_cid(data)}"')
-    return goal_request(
-        evaluator.replace(GOAL_DECLARATION.encode(), PACKAGES_DECLARATION.encode()), data=data, **changes
-    )
+    name = package_format.upper().replace("/", "_")
+    return goal_request(evaluator.replace(b"EVALUATOR_7", name.encode(), 1), data=data, **changes)

@@ -58,11 +58,15 @@ def test_accepted_file_has_a_goal_exactly_if_it_imports_the_format(header):
         assert versions.find_level(raw) is None if declared.has_goal else not declared.handles_non_finite
 
 
-@given(st.lists(st.sampled_from(HARMLESS)), st.sampled_from(["\n", "\r\n"]), st.sampled_from([7, 8, 10, 11, 30, 70]))
+@given(
+    st.lists(st.sampled_from(HARMLESS)),
+    st.sampled_from(["\n", "\r\n"]),
+    st.sampled_from([7, 8, 10, 11, 12, 13, 30, 70]),
+)
 def test_declaration_is_found_after_docstrings_comments_and_imports(lines, newline, version):
     raw = newline.join([*lines, GOAL_DECLARATION.replace("7", str(version)), FUNCTION]).encode()
     assert versions.find_opt_in_format(raw) == f"evaluator/{version}"
-    assert bool(versions.find_later_format(raw)) == (version not in (7, 10))
+    assert bool(versions.find_later_format(raw)) == (version not in (7, 10, 12))
 
 
 @pytest.mark.parametrize("line", [GOAL_DECLARATION, LATER])

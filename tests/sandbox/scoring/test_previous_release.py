@@ -11,9 +11,11 @@ import pytest
 from tests.kit.released_code import LAST_RELEASE, extract_runnable_release
 from tests.kit.scoring import lone_operator
 from tests.kit.scoring.goal_projects import build_overrun, goal_evaluator, goal_request
+from tests.kit.scoring.packed_projects import packed_data, packed_request
 from zarathustra.core.decision import Answer
 from zarathustra.core.outcomes import Code
-from zarathustra.formats.versions import GOAL_DECLARATION
+from zarathustra.formats.packages.contents import Manifest
+from zarathustra.formats.versions import EVALUATOR_12, GOAL_DECLARATION
 
 
 def without_goal(body, settings=""):
@@ -34,18 +36,42 @@ PUBLISHED = [
     without_goal("loss = model(x)", "import random"),
     without_goal("loss = model(x)", GOAL_DECLARATION),
 ]
+PACKED_SOURCES = [
+    "import torch",
+    "import linecache",
+    "import _thread",
+    "import abc, torch\nclass Policy(torch.nn.Module, abc.ABC): pass",
+    "from zarathustra.formats.versions import EVALUATOR_12",
+]
+
+
+def propose_and_vote(requests, folder):
+    """Return this release's proposals, the previous release's own, and its votes on this release's."""
+    new = asyncio.run(lone_operator.propose(requests))
+    environment = {"PYTHONPATH": str(extract_runnable_release(LAST_RELEASE, folder))}
+    command = [sys.executable, "-P", lone_operator.__file__]
+
+    output = subprocess.check_output(command, input=pickle.dumps((requests, new)), env=environment)  # noqa: S603
+
+    return new, *pickle.loads(output)  # noqa: S301
+
+
+@pytest.mark.slow
+def test_previous_release_agrees_on_evaluator_10_and_abstains_on_evaluator_12(tmp_path):
+    requests = [packed_request(packed_data({"lab.py": text}, Manifest(stubs=["torch"]))) for text in PACKED_SOURCES]
+    requests.append(packed_request(packed_data({"lab.py": ""}), package_format=EVALUATOR_12))
+    new, old, old_votes = propose_and_vote(requests, tmp_path)
+
+    assert [one.scores.code for one in new] == [Code.VALID, *4 * [Code.EVALUATOR_FAILED], Code.VALID]
+    assert old_votes == [*5 * [Answer.APPROVE], Answer.ABSTAIN]
+    assert old[-1] is None
 
 
 @pytest.mark.slow
 def test_releases_approve_each_others_results(tmp_path):
     requests = WITH_GOAL + PUBLISHED
-    new = asyncio.run(lone_operator.propose(requests))
-    environment = {"PYTHONPATH": str(extract_runnable_release(LAST_RELEASE, tmp_path))}
-    command = [sys.executable, "-P", lone_operator.__file__]
+    new, old, old_votes = propose_and_vote(requests, tmp_path)
 
-    output = subprocess.check_output(command, input=pickle.dumps((requests, new)), env=environment)  # noqa: S603
-
-    old, old_votes = pickle.loads(output)  # noqa: S301
     assert old_votes == list(map(lone_operator.vote, old, new)) == [Answer.APPROVE] * len(requests)
     with_goal = [*3 * [Code.VALID], Code.INVALID]
     assert [one.scores.code for one in old] == with_goal + 3 * [Code.VALID] + 3 * [Code.EVALUATOR_FAILED]

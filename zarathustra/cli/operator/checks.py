@@ -30,6 +30,7 @@ from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Address, OperatorId
 from zarathustra.formats.architecture import CPU
 from zarathustra.formats.engines import find_engine
+from zarathustra.formats.versions import KNOWN_FORMATS
 from zarathustra.gateways.directory import Peer, exceeds_a_third
 from zarathustra.operator.evaluator_client import EvaluatorClient
 from zarathustra.operator.status.votes import LOOKBACK_BLOCKS, count_missed, fetch_counted_votes, is_losing_votes
@@ -378,7 +379,7 @@ def _explain_missing_engine(name: str, offered: Set[str]) -> tuple[Reason, str]:
 
 async def check_formats(setup: Setup) -> str:
     required = setup.network.network.required_formats
-    if missing := [name for name in required if name not in setup.formats]:
+    if missing := [name for name in required if name not in (setup.formats or KNOWN_FORMATS)]:
         why = f"your performer would skip projects that need {' or '.join(missing)}"
         raise Invalid(Reason.NOT_ENABLED, f"{why}: add {','.join(missing)} to FORMATS")
     return ", ".join(required) or "none needed"

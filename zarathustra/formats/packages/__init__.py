@@ -1,1 +1,1 @@
-"""The Python packages that travel with an `evaluator/10`: a zip archive inside the evaluator's data file."""
+"""The Python packages that travel with an evaluator: a zip archive inside its data file."""

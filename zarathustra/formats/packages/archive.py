@@ -1,4 +1,4 @@
-"""The zip archive of an `evaluator/10`, in one canonical layout that any zip tool can open.
+"""The zip archive of an evaluator's packages, in one canonical layout that any zip tool can open.
 
 Operators must accept exactly the same files, but `zipfile` accepts other ones in each version of Python. So this reader
 walks the members, writes their headers again, and requires the same bytes. That leaves no room for links, permissions,

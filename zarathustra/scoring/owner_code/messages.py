@@ -24,13 +24,13 @@ from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Micro
 from zarathustra.formats.python_evaluator import MAX_CALLS
-from zarathustra.formats.versions import has_packages
+from zarathustra.formats.versions import find_package_format, has_packages
 from zarathustra.scoring.jobs import INTEGER
 from zarathustra.scoring.metrics import Round
 
 JOB_HEADER = struct.Struct("<16sId16sHH??II")
 MAX_MESSAGE_BYTES = 64 * 1024 * 1024  # a quarter of the child's memory
-WITH_PACKAGES = "WITH_PACKAGES"  # the environment variable that makes a zygote serve `evaluator/10`
+WITH_PACKAGES = "WITH_PACKAGES"  # the environment variable that names a zygote's format with packages
 CPU_SECONDS = 5  # the child's limit, which does not include the model's time
 
 
@@ -45,7 +45,7 @@ class Kind(IntEnum):
 
 
 CALL_PREFIX, OUTPUT_PREFIX = bytes([Kind.CALL]), bytes([Kind.OUTPUT])
-COMPILED_PREFIX = CALL_PREFIX + b"\0"  # before the code of an `evaluator/10`'s packages
+COMPILED_PREFIX = CALL_PREFIX + b"\0"  # before the code of an evaluator's packages
 
 
 @dataclass(frozen=True)
@@ -78,11 +78,15 @@ class RoundJob:
     calls: int = MAX_CALLS  # maximum number of model calls, enforced by the parent
     is_extended: bool = False  # see `formats.python_evaluator`
     has_goal: bool = False
-    compiled: bytes = b""  # the code of an `evaluator/10`'s packages; see `packed.rounds`
+    compiled: bytes = b""  # the code of an evaluator's packages; see `packed.rounds`
 
     @property
     def has_packages(self) -> bool:
         return has_packages(self.source)
+
+    @property
+    def package_format(self) -> str:
+        return find_package_format(self.source)
 
 
 NO_DEAL = Deal(bytes(16), 0, 0)

@@ -173,10 +173,11 @@ class OwnerCode:
 
 
 class PackedCode(OwnerCode):
-    """Runs evaluators in the format `evaluator/10`. A sandboxed child compiles their packages once for all rounds."""
+    """Runs evaluators of one format with packages. A sandboxed child compiles those once for all rounds."""
 
-    def __init__(self, *, module: str, environment: Mapping[str, str], interpreter: str) -> None:
-        super().__init__(module=module, environment={**environment, WITH_PACKAGES: "1"}, interpreter=interpreter)
+    def __init__(self, package_format: str, *, module: str, environment: Mapping[str, str], interpreter: str) -> None:
+        environment = {**environment, WITH_PACKAGES: package_format}
+        super().__init__(module=module, environment=environment, interpreter=interpreter)
         self._data = self._compiled = b""  # of the last job
 
     async def run_round(
@@ -202,15 +203,15 @@ class PackedCode(OwnerCode):
 def create_runner(
     *,
     has_solvers: bool,
-    has_packages: bool,
+    package_format: str,
     environment: Mapping[str, str] = ENVIRONMENT,
     interpreter: str = sys.executable,
 ) -> OwnerCode:
     """Return a sandboxed runner whose zygote loads what this kind of evaluator may import."""
-    runner = PackedCode if has_packages else OwnerCode
-    return runner(
-        module=SOLVER_MODULE if has_solvers else ZYGOTE_MODULE, environment=environment, interpreter=interpreter
-    )
+    module = SOLVER_MODULE if has_solvers else ZYGOTE_MODULE
+    if package_format:
+        return PackedCode(package_format, module=module, environment=environment, interpreter=interpreter)
+    return OwnerCode(module=module, environment=environment, interpreter=interpreter)
 
 
 def compute_round_seconds(calls: int, base_seconds: float = ROUND_SECONDS) -> float:

@@ -52,7 +52,7 @@ class TrustedCode(OwnerCode):
     ) -> tuple[Round, Micro]:
         conversation = Conversation(job, call_model)
         if job.has_packages:
-            await self._hold_with_child(conversation)
+            await self._hold_with_child(conversation, job.package_format)
             return conversation.conclude(0)
 
         is_over = threading.Event()
@@ -71,8 +71,8 @@ class TrustedCode(OwnerCode):
         finally:
             is_over.set()
 
-    async def _hold_with_child(self, conversation: Conversation) -> None:
-        self._child = self._child or await self._start_child()
+    async def _hold_with_child(self, conversation: Conversation, package_format: str) -> None:
+        self._child = self._child or await self._start_child(package_format)
         link, has_ended = self._child[1], False
         try:
             await conversation.begin(link)
@@ -85,11 +85,11 @@ class TrustedCode(OwnerCode):
             if not has_ended:
                 await self.stop()
 
-    async def _start_child(self) -> tuple[Process, Link]:
+    async def _start_child(self, package_format: str) -> tuple[Process, Link]:
         inherited = {name: os.environ[name] for name in _INHERITED if name in os.environ}
         options = [WITH_SCIPY] if self._has_solvers else []
         process = await asyncio.create_subprocess_exec(
-            sys.executable, "-m", trusted_child.__name__, *options,
+            sys.executable, "-m", trusted_child.__name__, package_format, *options,
             env={**inherited, **ONE_THREAD, "PYTHONHASHSEED": "0"},
             cwd=PACKAGE_ROOT,
             stdin=PIPE,

@@ -1,7 +1,7 @@
 """Zygote (fork server) that forks a sandboxed child for each round of a Python evaluator. Loads NumPy, not torch.
 
 `runner` starts it as `python -m zarathustra.scoring.owner_code.zygote <socket fd> <parent pid>`, with
-`runner.ENVIRONMENT` as its entire environment. An `evaluator/10` has a zygote of its own, because it loads more
+`runner.ENVIRONMENT` as its entire environment. Each format with packages has its own zygote, because it loads more
 modules. With those, an evaluator in another format could work here, but fail on an earlier release.
 """
 
@@ -11,6 +11,7 @@ from functools import partial
 
 from numpy._core._multiarray_umath import __cpu_dispatch__, __cpu_features__  # type: ignore[import-not-found]
 
+from zarathustra.formats import versions
 from zarathustra.sandbox import isolation
 from zarathustra.sandbox.zygote import serve_forked
 from zarathustra.scoring.owner_code import profiling, program  # noqa: F401  (`check` profiles in the sandbox)
@@ -26,11 +27,13 @@ def main(descriptor: int, parent: int) -> None:
         raise SystemExit("numpy chooses its kernels by processor")
     program.warm_up()
     run: program.RunJob = program.run_job
-    if WITH_PACKAGES in os.environ:
+    if package_format := os.environ.get(WITH_PACKAGES):
         from zarathustra.scoring.owner_code.packed import rounds
 
-        rounds.warm_up()
+        rounds.warm_up(package_format)
         run = rounds.run_job
+    if package_format != versions.EVALUATOR_12:
+        del versions.EVALUATOR_12  # importing it fails in the earlier formats, as it does on earlier releases
     serve_forked(descriptor, parent, partial(program.serve, run=run), greeting={}, limits=LIMITS)
 
 

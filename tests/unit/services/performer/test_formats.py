@@ -52,8 +52,8 @@ async def is_evaluated(artefacts: Artefacts, enabled: tuple[str, ...], kind: Tas
         Artefacts(evaluator=b'{"format": "evaluator/nine"}'),  # the evaluation fails, which ends the project
     ],
 )
-async def test_standard_format_is_evaluated_without_a_setting(artefacts: Artefacts) -> None:
-    assert await is_evaluated(artefacts, ())
+async def test_standard_format_is_evaluated_without_being_listed(artefacts: Artefacts) -> None:
+    assert await is_evaluated(artefacts, ("evaluator/12",))
 
 
 @pytest.mark.usefixtures("hidden_is_new")
@@ -63,6 +63,11 @@ async def test_new_format_is_evaluated_only_if_it_is_enabled() -> None:
 
 
 @pytest.mark.usefixtures("hidden_is_new")
+async def test_empty_setting_enables_every_format() -> None:
+    assert await is_evaluated(HIDDEN, ())
+
+
+@pytest.mark.usefixtures("hidden_is_new")
 @pytest.mark.parametrize("kind", [TaskKind.CHECK, TaskKind.CLAIM])
 async def test_check_and_claim_are_evaluated_in_any_format_that_passed_the_baseline(kind: TaskKind) -> None:
-    assert await is_evaluated(HIDDEN, (), kind)
+    assert await is_evaluated(HIDDEN, ("evaluator/3",), kind)

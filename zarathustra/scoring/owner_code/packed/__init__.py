@@ -1,1 +1,1 @@
-"""Runs an `evaluator/10` with its packages, from memory. All of this changes its process for good."""
+"""Runs an `evaluator/10` or `evaluator/12` with its packages, from memory. This changes its process for good."""

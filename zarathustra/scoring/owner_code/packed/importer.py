@@ -1,6 +1,6 @@
-"""Imports the packages of an `evaluator/10` from memory.
+"""Imports the packages of an evaluator from memory.
 
-The owner's code sees the packed modules, their stubs, NumPy, SciPy and the modules in `PACKAGE_IMPORTS`. Whatever else
+The owner's code sees the packed modules, their stubs, NumPy, SciPy and the modules of its format. Whatever else
 this process has loaded stays hidden, so that no result depends on the operator's Python or release. This is for
 reproducibility; the sandbox gives security.
 """
@@ -20,13 +20,12 @@ from typing import Any, Final
 from zarathustra.formats import versions
 from zarathustra.formats.packages.contents import Packages
 from zarathustra.formats.packages.names import get_top_module
-from zarathustra.formats.python_imports import PACKAGE_IMPORTS
 from zarathustra.scoring.owner_code import profiling
 from zarathustra.scoring.owner_code.packed.files import ROOT, PackedFiles
-from zarathustra.scoring.owner_code.packed.stubs import create_stub
+from zarathustra.scoring.owner_code.packed.rules import ImportRules
 
 _WHOLE_LIBRARIES: Final = frozenset({"numpy", "scipy"})  # as far as the zygote has loaded them
-_PROVIDED: Final = PACKAGE_IMPORTS | {versions.__name__, profiling.__name__}
+_OWN_MODULES: Final = frozenset({versions.__name__, profiling.__name__})
 
 
 def compile_file(packages: Packages, path: str) -> CodeType:
@@ -39,8 +38,9 @@ class PackedImporter(Loader):
     `compiled` has the code of the files that need no compiling, by path. It gains those that are imported.
     """
 
-    def __init__(self, packages: Packages, compiled: Mapping[str, CodeType]) -> None:
+    def __init__(self, packages: Packages, compiled: Mapping[str, CodeType], rules: ImportRules) -> None:
         self._packages = packages
+        self._rules = rules
         self._files = PackedFiles(packages.files)
         self._top_modules = set(map(get_top_module, packages.files))
         self._stubs = frozenset(packages.manifest.stubs)
@@ -50,6 +50,7 @@ class PackedImporter(Loader):
         self._copies = {
             "importlib": _copy_module(importlib, import_module=self._import_module, util=util),
             "importlib.util": util,
+            **rules.stand_ins,
         }
 
     def mount(self) -> None:
@@ -103,7 +104,7 @@ class PackedImporter(Loader):
         top_module = name.partition(".")[0]
         if stub := self._find_stub(name):
             is_bound_module_real = not fromlist and self._is_visible(top_module)  # as in `import logging.handlers`
-            return self._import(top_module) if is_bound_module_real else create_stub(stub)
+            return self._import(top_module) if is_bound_module_real else self._rules.create_stub(stub)
         if not self._is_visible(name):
             raise ModuleNotFoundError(f"No module named {name!r}", name=name)
         module = builtins.__import__(name, globals, locals, fromlist)
@@ -118,7 +119,8 @@ class PackedImporter(Loader):
 
     def _is_visible(self, name: str) -> bool:
         top_module = name.partition(".")[0]
-        return top_module in self._top_modules or top_module in _WHOLE_LIBRARIES or name in _PROVIDED
+        is_provided = top_module in _WHOLE_LIBRARIES or name in self._rules.modules or name in _OWN_MODULES
+        return is_provided or top_module in self._top_modules
 
     def _find_stub(self, name: str) -> str:
         """Return the stub that a module is or belongs to, or ""."""

@@ -1,4 +1,4 @@
-"""The sandboxed process of an `evaluator/10`, which either compiles the packages or runs one round with them.
+"""The sandboxed process of an evaluator with packages, which either compiles them or runs one round with them.
 
 The process that compiles runs none of the owner's code, so no round can change what a later one gets.
 """
@@ -13,13 +13,14 @@ from typing import Final
 
 from zarathustra.core.types import Micro
 from zarathustra.formats.packages.contents import open_packages
-from zarathustra.formats.python_imports import PACKAGE_IMPORTS, is_scipy
+from zarathustra.formats.python_imports import is_scipy
 from zarathustra.scoring.metrics import Round
 from zarathustra.scoring.owner_code import program
 from zarathustra.scoring.owner_code.messages import COMPILED_PREFIX, RoundJob, encode_result
 from zarathustra.scoring.owner_code.model_calls import Exchange
 from zarathustra.scoring.owner_code.packed.files import ROOT
 from zarathustra.scoring.owner_code.packed.importer import PackedImporter, compile_file
+from zarathustra.scoring.owner_code.packed.rules import RULES
 
 _ENCODINGS: Final = ("cp437", "cp1252", "utf_8_sig", "utf_16", "utf_16_be", "utf_16_le")
 # The allowed modules import these inside their functions, on one version of Python or another.
@@ -30,14 +31,17 @@ _LAZY_IMPORTS: Final = (
 )  # fmt: skip
 
 
-def warm_up() -> None:
+def warm_up(package_format: str) -> None:
     """Import all that packed code may use except SciPy, and give it the same environment on every machine."""
-    for name in sorted(PACKAGE_IMPORTS):
+    modules = RULES[package_format].modules
+    for name in sorted(modules):
         if not is_scipy(name):
             import_module(name)
     for name in _LAZY_IMPORTS:
         with suppress(ModuleNotFoundError):
             import_module(name)
+    if "zoneinfo" in modules:
+        import_module("zoneinfo").reset_tzpath(to=())  # the machine's own zones differ between operators
     os.environ.clear()
     os.environ.update(HOME=ROOT, TZ="UTC0")
     if sys.platform != "win32":
@@ -50,8 +54,8 @@ def run_job(job: RoundJob, exchange: Exchange) -> bytes:
     if not job.compiled:
         exchange(COMPILED_PREFIX + _compile_packages(job.data))
         return encode_result(Round(Micro(0), None), Micro(0))
-    importer = PackedImporter(open_packages(job.data), marshal.loads(job.compiled))  # noqa: S302  (in the sandbox)
-    return run_round(job, exchange, importer)
+    compiled = marshal.loads(job.compiled)  # noqa: S302  (in the sandbox)
+    return run_round(job, exchange, PackedImporter(open_packages(job.data), compiled, RULES[job.package_format]))
 
 
 def run_round(job: RoundJob, exchange: Exchange, importer: PackedImporter) -> bytes:

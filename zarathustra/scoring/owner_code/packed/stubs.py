@@ -1,6 +1,13 @@
 """Stand-ins for modules that packed code imports but that cannot be packed, such as pygame for rendering."""
 
-from typing import Any, NoReturn
+from abc import ABCMeta
+from typing import Any, Final, NoReturn
+
+# In bytes, as on 64-bit Linux.
+_C_SIZES: Final = {
+    "c_char": 1, "c_short": 2, "c_int": 4, "c_long": 8, "c_longlong": 8, "c_size_t": 8, "c_void_p": 8, "c_float": 4,
+    "c_double": 8,
+}  # fmt: skip
 
 
 class StubUsedError(BaseException):
@@ -29,5 +36,27 @@ class Stub(type):
     __add__ = __radd__ = __sub__ = __rsub__ = __mul__ = __rmul__ = __truediv__ = __rtruediv__ = __pow__ = _refuse
 
 
+class AbstractStub(Stub, ABCMeta):
+    """The stub of `evaluator/12`. A class can derive from it and from an abstract base class together."""
+
+    def __getattr__(cls, name: str) -> Stub:
+        return create_abstract_stub(super().__getattr__(name).__name__)
+
+
 def create_stub(module: str) -> Stub:
     return Stub(module, (), {"_stubbed_module": module})
+
+
+def create_abstract_stub(module: str) -> Stub:
+    """Return a stub of `evaluator/12`. That of `ctypes` knows the sizes of C's types, which SymPy reads on import."""
+    names: dict[str, object] = {"_stubbed_module": module}
+    if module == "ctypes":
+        c_types = {name: AbstractStub(name, (), {**names, "_size": size}) for name, size in _C_SIZES.items()}
+        names.update(c_types, sizeof=_get_size)
+    return AbstractStub(module, (), names)
+
+
+def _get_size(c_type: object) -> object:
+    if not isinstance(c_type, Stub) or "_size" not in vars(c_type):
+        raise StubUsedError("ctypes")
+    return vars(c_type)["_size"]

@@ -1,18 +1,24 @@
 """`packages=` publishes what an evaluator imports, no more than its owner is shown, and refuses the rest by name."""
 
+import asyncio
 import sys
 from textwrap import dedent
 
 import numpy as np
 import pytest
+import torch
 import typing_extensions
 import yaml
 from torch import nn
 
 import zarathustra
 from tests.kit.continuous import create
+from tests.kit.scoring.artefacts import SEED
+from zarathustra.files.weights import encode_weights
 from zarathustra.formats.packages.contents import read_packages
-from zarathustra.formats.versions import EVALUATOR_7, EVALUATOR_10, find_declared_format
+from zarathustra.formats.versions import EVALUATOR_7, EVALUATOR_12, find_declared_format
+from zarathustra.scoring.jobs import ScoringJob
+from zarathustra.scoring.scorer import Scorer
 from zarathustra.sdk.publishing.folders import PUBLIC_DATA, load_project
 
 OPTICS = {
@@ -86,7 +92,7 @@ def test_own_package_and_its_libraries_give_operators_the_owners_score(lenses):
 
     assert draft.torch_score == 4
     assert draft.operator_score == pytest.approx(4, rel=1e-5)
-    assert find_declared_format(project.artefacts.evaluator) == EVALUATOR_10
+    assert find_declared_format(project.artefacts.evaluator) == EVALUATOR_12
     assert project.spec.python_evaluator.samples == 256
     assert project.packages.own_files == ["optics/__init__.py", "optics/glass.csv", "optics/settings.yaml"]
     assert [library.name for library in project.packages.manifest.libraries] == ["PyYAML", "typing_extensions"]
@@ -128,7 +134,14 @@ def test_module_brings_a_data_file_scipy_and_the_owners_arrays(tmp_path):
 @pytest.mark.parametrize(
     ("files", "imports", "target", "packages", "message"),
     [
-        ({}, "import pandas", "pandas.Series([1]).sum()", [], "needs pandas, which has compiled code"),
+        (
+            {},
+            "import pandas",
+            "pandas.Series([1]).sum()",
+            [],
+            r"needs pandas, which has compiled code.* own\.py, line 4$",
+        ),
+        ({"lab.py": "import uuid\nA = uuid.uuid4()"}, "import lab", "1", ["lab"], r"needs uuid.* lab\.py, line 2$"),
         ({}, "import uuid", "uuid.UUID(int=1).int", [], "needs uuid, which operators do not provide"),
         ({"private.py": "A = 1"}, "import private", "private.A", [], "add 'private' to `packages`"),
         ({"a.txt": "1"}, "", "int(open(__file__[:-6] + 'a.txt').read() or 1)", [], "only the files that `packages`"),
@@ -167,3 +180,49 @@ def test_editable_installation_is_no_library(tmp_path):
 def test_evaluator_without_packages_keeps_its_format(tmp_path):
     create_with(tmp_path, {}, USES.format("", 1))
     assert find_declared_format(load_project(tmp_path / "project").artefacts.evaluator) == EVALUATOR_7
+
+
+LEVELS = """
+def evaluate(model, rng):
+    losses = abs(model(rng.normal(size=(256, 2))) * 0 + model([[1.0, 0.0]]) - 1)
+    if losses.mean() < 0.5:
+        import attrs
+        from dateutil import parser, tz
+        from sortedcontainers import SortedList
+
+        hours = parser.parse("2027-07-01").replace(tzinfo=tz.gettz("Europe/Berlin")).utcoffset().seconds / 3600
+        losses = losses * attrs.make_class("Level", ["hours"])(SortedList([hours])[0]).hours / 4
+    return losses
+"""
+
+
+async def test_libraries_that_only_a_better_model_reaches_work_for_operators(tmp_path):
+    await asyncio.to_thread(create_with, tmp_path, {}, LEVELS, packages=[])
+    files = load_project(tmp_path / "project").artefacts
+    weights = encode_weights({"weight": torch.tensor([[0.75, 0]])}, files.spec.fixed_architecture, files.base)
+    job = ScoringJob(
+        files.architecture, files.evaluator, weights, rounds=16, seed=SEED, data=files.data, base=files.base
+    )
+
+    async with Scorer() as scorer:
+        scores = (await scorer.score(job)).scores
+    assert files.spec.measure.to_value(scores[0]) == pytest.approx(0.125, rel=1e-4)
+
+
+def test_unused_library_that_cannot_even_be_imported_becomes_a_stub(tmp_path):
+    files = {
+        "trainer.py": "import uuid\nSESSION = uuid.UUID(int=1)",
+        "trainer-1.dist-info/METADATA": "Name: trainer\nVersion: 1\n",
+        "trainer-1.dist-info/RECORD": "trainer.py,,\n",
+    }
+    create_with(tmp_path, files, USES.format("import trainer", 1), packages=[])
+    packages = load_project(tmp_path / "project").packages
+    assert (packages.manifest.stubs, packages.manifest.libraries, packages.files) == (("trainer", "uuid"), (), {})
+
+
+@pytest.mark.slow
+def test_sympy_can_be_packed(tmp_path):
+    imports = "import sympy\nx = sympy.Symbol('x')\nslope = sympy.lambdify(x, sympy.diff(x**3, x), 'math')"
+    draft = create_with(tmp_path, {}, USES.format(imports, "slope(1.0)"), packages=[])
+    assert draft.operator_score == pytest.approx(3, rel=1e-5)
+    assert [one.name for one in load_project(tmp_path / "project").packages.manifest.libraries] == ["mpmath", "sympy"]

@@ -1,1 +1,1 @@
-"""Packs the libraries and the owner's own modules that an evaluator imports, for the format `evaluator/10`."""
+"""Packs the libraries and the owner's own modules that an evaluator imports, for the format `evaluator/12`."""

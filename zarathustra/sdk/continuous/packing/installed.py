@@ -7,6 +7,7 @@ import sys
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass
+from functools import cached_property
 from importlib import invalidate_caches
 from importlib.machinery import ModuleSpec
 from importlib.metadata import Distribution, distributions, packages_distributions
@@ -43,6 +44,11 @@ class InstalledModule:
     def is_compiled(self) -> bool:
         return self.name not in OPTIONALLY_COMPILED and any(path.endswith(NATIVE_SUFFIXES) for path in self.paths)
 
+    @cached_property
+    def has_compiled_distribution(self) -> bool:
+        files = (file for distribution in self.distributions for file in distribution.files or ())
+        return self.name not in OPTIONALLY_COMPILED and any(file.name.endswith(NATIVE_SUFFIXES) for file in files)
+
     def read_files(self) -> dict[str, bytes]:
         """Return the files to pack, with the distributions' metadata and licences. Raises Invalid."""
         skipped = UNUSED_SUFFIXES + NATIVE_SUFFIXES if self.is_library else ()
@@ -69,8 +75,14 @@ class Installation:
 
     def __init__(self) -> None:
         self._providers = packages_distributions()
+        self._found: dict[str, InstalledModule | None] = {}  # listing a library such as torch takes a second
 
     def find(self, name: str) -> InstalledModule | None:
+        if name not in self._found:
+            self._found[name] = self._search(name)
+        return self._found[name]
+
+    def _search(self, name: str) -> InstalledModule | None:
         if (spec := _find_spec(name)) is None:
             return None
         paths = _list_paths(name, spec)

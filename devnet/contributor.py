@@ -164,7 +164,7 @@ async def submit_model(contributor: Client, project_id: ProjectId) -> Submission
     halved = {name: tensors[name] / 2 for name in ("y.weight", "y.bias")}
     with tempfile.TemporaryDirectory() as tickets:
         model = safetensors.numpy.save(tensors | halved)
-        entered = await enter(contributor, TicketFolder(Path(tickets)), project_id, model)
+        entered = await enter(contributor, TicketFolder(Path(tickets)), project_id, model, force=True)
     if (await contributor.reader.market.fetch_submission(project_id, entered.index)).parameters_cid:
         print(f"A contributor revealed submission {entered.index}. A performer evaluates it, and the attesters vote.")
     return entered.index

@@ -77,7 +77,7 @@ async def contribute(devnet: Devnet, project_id: ProjectId, trained: bytes, pace
             parameters, expected = _choose_submission(client, project_id, trained, len(entries))
             started = time.monotonic()
             try:
-                entered = await enter(client, tickets, project_id, parameters)
+                entered = await enter(client, tickets, project_id, parameters, force=True)  # most are meant to lose
             except Retry as error:
                 if "ticket" in error.details:
                     raise

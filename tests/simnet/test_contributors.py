@@ -83,6 +83,7 @@ async def contribute(net: Simnet, project_id: ProjectId, number: int, folder: Pa
     await asyncio.sleep(6 * number)  # one period apart, so that they commit in this order
     model = square_parameters(noise=0.6 + number / 100 if number % 3 else 0.5 - number / 30)
     tickets, options = TicketFolder(folder / str(number)), {"notify": notices.append, "score": try_in_process}
+    options["force"] = number % 3 > 0  # an earlier winner can already have overtaken these
     entered = await enter(client, tickets, project_id, model, lambda *step: steps.append(step), **options)
     await Extender(client, project_id, entered.index, notify=notices.append).wait_for_outcome()
     return entered.index, compute_cid(model), notices
@@ -119,7 +120,7 @@ async def test_client_pays_for_extensions_up_to_its_limit_if_there_is_no_verdict
     for number in (2, 3):
         await net.stop_operator(number)
     client = net.open_client(CONTRIBUTOR_KEYS[0])
-    await enter(client, TicketFolder(tmp_path), project_id, BEST_PARAMETERS)
+    await enter(client, TicketFolder(tmp_path), project_id, BEST_PARAMETERS, score=try_in_process)
     first = asyncio.create_task(Extender(client, project_id, FIRST).wait_for_outcome())
 
     async def is_extended() -> bool:

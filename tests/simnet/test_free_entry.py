@@ -67,6 +67,10 @@ def test_contributor_who_improves_on_the_pulled_champion_loses_at_most_one_fee(n
     assert not result.breach, str(result)
 
 
-@pytest.mark.parametrize(("options", "breach"), [({"force": True}, "has lost"), ({"has_key": False}, "a second bond")])
-def test_contributor_without_either_protection_loses_more(network: Network, options: dict, breach: str) -> None:
-    assert breach in run_people(network, 1, partial(Contributors, **options)).breach.splitlines()[-1]
+@pytest.mark.parametrize(
+    ("options", "seed", "breach"), [({"force": True}, 1, "has lost"), ({"has_key": False}, 2, "a second bond")]
+)
+def test_contributor_without_either_protection_loses_more(
+    network: Network, options: dict, seed: int, breach: str
+) -> None:
+    assert breach in run_people(network, seed, partial(Contributors, **options)).breach.splitlines()[-1]

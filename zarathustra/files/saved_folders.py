@@ -40,6 +40,7 @@ PRETRAINED_FILES: Final = (
     "pytorch_model.bin",
 )
 INNER_PATH: Final = re.compile(r"(\w[\w .-]*/){0,4}\w[\w.-]*")  # the owner must not lead us out of a user's folder
+TRAINER_FOLDER: Final = re.compile(r"checkpoint-\d+|ref")  # a trainer's earlier steps, and TRL's reference adapter
 UNUSED: Final = ""  # stands for a tensor of the module that the project's model does not read
 OWNERS_SETTINGS: Final = "Operators use the owner's settings, so your score may differ from the one in torch."
 SUBMIT_MODULE: Final = "Submit the module itself, or its state dict"
@@ -135,10 +136,12 @@ def report_other_adapters(folder: Path, taken: Sequence[Path]) -> None:
     if not os.path.isdir(folder):
         return
     adapters = [*folder.glob("adapter_model.*"), *sorted(folder.glob("*/adapter_model.*"))]
-    if not (others := [str(file) for file in adapters if file not in taken]):
+    if adapters and folder in taken:
+        choices = ", ".join(map(str, adapters))
+        raise Invalid(Reason.BAD_SHAPE, f"{folder} has adapters only in subfolders: pass one of {choices}")
+    untaken = [file for file in adapters if file not in taken]
+    if not (others := [str(file) for file in untaken if not TRAINER_FOLDER.fullmatch(file.parent.name)]):
         return
-    if folder in taken:
-        raise Invalid(Reason.BAD_SHAPE, f"{folder} has adapters only in subfolders: pass one of {', '.join(others)}")
     names = ['the adapter "default"' if file == folder / ADAPTER_FILE else str(file) for file in taken]
     warn_user(f"Taking {' and '.join(names)} from {folder}. To take another one, pass its path: {', '.join(others)}")
 

@@ -5,6 +5,7 @@ import json
 import re
 import shlex
 from dataclasses import replace
+from functools import partial
 
 import pytest
 import torch
@@ -95,12 +96,15 @@ async def line(market, anvil, tmp_path):
             yield project
 
 
-async def test_owner_is_warned_of_a_collapse_and_goes_back(line, tmp_path):
+async def test_owner_gets_a_collapsed_champion_only_by_its_number_and_goes_back(line, tmp_path):
     await line.settle(0.5, 0.25)
     assert "collapsed" not in await line.run("project show 2")
     await line.settle(100.0, 100.0)
 
-    for command in ("show 2", "pull 2 entry", "export 2 last.onnx", "export 2 last --hugging-face"):
+    for target in ("last.onnx", "last --hugging-face"):
+        assert re.search("--champion 1.*its number, 2", await line.run(f"project export 2 {target}", status=1))
+    exports = "export 2 last.onnx --champion 2", "export 2 last --hugging-face --champion 2"
+    for command in ("show 2", "pull 2 entry", *exports):
         output = await line.run(f"project {command}")
         assert "--champion 1" in output, command
         assert '"event"' not in output, "the warning is text, not a log line"
@@ -119,7 +123,10 @@ async def test_owner_is_warned_of_a_collapse_and_goes_back(line, tmp_path):
     assert "project's id" in await line.run("project export entry other.onnx --champion 1", status=2)
 
     project, module = line.owner.project(2), torch.nn.Linear(1, 1, bias=False)
-    for champion, weight in ((0, 0), (1, 0.5), (None, 0.75)):
+    for load in (project.load_champion, partial(project.load_champion_into, module)):
+        with pytest.raises(Invalid, match="has collapsed"):
+            await asyncio.to_thread(load)
+    for champion, weight in ((0, 0), (1, 0.5), (2, 0.75)):
         await asyncio.to_thread(project.load_champion_into, module, champion=champion)
         assert module.weight.item() == weight
     for champion in (-1, 3, 4):

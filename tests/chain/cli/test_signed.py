@@ -50,7 +50,7 @@ async def shell(anvil: Anvil, market: TestMarket, tmp_path: Path) -> AsyncIterat
 
 async def test_signed_submission_is_paid_and_revealed_by_another_account(shell: Shell) -> None:
     payer, author = (format_address(compute_address(key)) for key in (PAYER, AUTHOR))
-    await shell.run("author", "submission", "sign-entry", "1", "model.safetensors", payer, "entry.json")
+    await shell.run("author", "submission", "sign-entry", "1", "model.safetensors", payer, "entry.json", "--force")
     assert "has not paid the bond yet" in await shell.run("author", "submission", "resume")
     assert "submission 1 of project 1" in await shell.run("payer", "submission", "pay-entry", "entry.json")
     assert "bad_ticket" in await shell.run("author", "submission", "pay-entry", "entry.json", status=1)

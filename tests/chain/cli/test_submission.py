@@ -84,7 +84,7 @@ async def shell(anvil: Anvil, market: TestMarket, tmp_path: Path) -> AsyncIterat
 async def test_resume_after_an_interrupted_commit_pays_one_bond(shell: Shell, signal_number: signal.Signals) -> None:
     before = await shell.fetch_paid()
     await shell.rpc.call("evm_setAutomine", False)
-    process = await shell.start("submit", "1", "model.safetensors")
+    process = await shell.start("submit", "1", "model.safetensors", "--force")
     await until(shell.is_broadcast)
     process.send_signal(signal_number)
     interrupted = await shell.finish(process)
@@ -105,10 +105,10 @@ async def test_resume_after_an_interrupted_commit_pays_one_bond(shell: Shell, si
 
 
 async def test_second_model_waits_for_its_turn_and_can_be_stopped(shell: Shell) -> None:
-    assert (await shell.run("submit", "1", "model.safetensors")).status == 0
+    assert (await shell.run("submit", "1", "model.safetensors", "--force")).status == 0
     assert not [*(shell.folder / TICKETS).glob("*.safetensors")]  # deleted once operators have the model
     (shell.folder / "model.safetensors").write_bytes(build_random_parameters(load_artefacts().architecture, seed=8))
-    process = await shell.start("submit", "1", "model.safetensors")
+    process = await shell.start("submit", "1", "model.safetensors", "--force")
     advice = " ".join((await within(process.stdout.readuntil(b"sign-reveal 1 2 FILE"))).decode().split())
     assert re.search(r"around 20\S+ \S+ UTC you may stop .* before 20\S+ \S+ UTC.* whole bond of 0.2 ETH", advice)
     process.send_signal(signal.SIGINT)
@@ -129,7 +129,7 @@ async def test_resume_without_tickets_names_the_folder_and_fails_if_a_reveal_nee
 
 
 async def test_submit_reports_the_submissions_status_on_timeout(shell: Shell) -> None:
-    run = await shell.run("submit", "1", "model.safetensors", "--json", "--wait", "0")
+    run = await shell.run("submit", "1", "model.safetensors", "--force", "--json", "--wait", "0")
     error = json.loads(run.out)["error"]
     assert (run.status, error["reason"]) == (4, "still_running")
     assert (error["details"]["project_id"], error["details"]["index"]) == ("1", "1")

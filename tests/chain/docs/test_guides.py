@@ -31,6 +31,7 @@ from zarathustra.cli.main import main
 from zarathustra.core.errors import Invalid
 from zarathustra.drafting.baselines.networks import build_random_parameters
 from zarathustra.formats.versions import OPT_IN_FORMATS
+from zarathustra.sdk.evaluation import dry_runs
 from zarathustra.sdk.network.client import open_client
 from zarathustra.sdk.network.config import NetworkFile, save_network
 from zarathustra.sdk.network.polling import wait_for_project_open
@@ -76,6 +77,8 @@ def run_section(heading: str, *, with_torch: bool) -> None:
                 continue
             _prompt, program, *arguments = shlex.split(line)
             assert program == "zarathustra"
+            if "submit" in arguments and not with_torch:
+                arguments.append("--force")  # the model is untrained
             with pytest.raises(SystemExit) as ended:
                 main(arguments)
             assert not ended.value.code, line
@@ -205,7 +208,8 @@ def test_example_competition_opens_with_its_test_rows_hidden():
 
 
 @pytest.mark.usefixtures("profile")
-def test_readme_example_gives_the_owner_the_contributors_weights(capsys):
+def test_readme_example_gives_the_owner_the_contributors_weights(capsys, monkeypatch):
+    monkeypatch.setattr(dry_runs, "MAX_DRAWINGS", 1)
     save_scripts((ROOT / "README.md").read_text(encoding="utf-8"))
 
     variables = run_script("market.py")

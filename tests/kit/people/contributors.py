@@ -10,6 +10,7 @@ import shutil
 from collections.abc import Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass, replace
+from functools import partial
 from itertools import count
 from pathlib import Path
 from random import Random
@@ -23,10 +24,9 @@ from tests.kit.line_project import LINE_TERMS, build_artefacts, build_model, com
 from tests.kit.people.history import Result
 from tests.kit.simnet.accounts import CONTRIBUTOR_KEYS
 from zarathustra.chain.contracts import COIN
-from zarathustra.core.errors import Invalid
+from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.outcomes import Outcome
 from zarathustra.core.reasons import Reason
-from zarathustra.scoring.owner_code.consent import Consent
 from zarathustra.sdk.evaluation.dry_runs import Trial
 from zarathustra.sdk.network.client import Client
 from zarathustra.sdk.submissions.converting import convert_and_check
@@ -50,6 +50,7 @@ class Contributor:
     home: Path
     submissions: int = 0  # before the current model
     lost: int = 0  # likewise
+    has_sandbox: bool = True
 
     @property
     def folder(self) -> Path:
@@ -114,9 +115,7 @@ class Contributors:
         await self._pull(person)
         loss = compute_loss((person.folder / "champion.safetensors").read_bytes()) * self._random.uniform(0.5, 0.95)
         person.model.write_bytes(build_model(loss))
-        if self._random.random() < 0.7:
-            with person.use_machine():
-                Consent.SANDBOXED.record(build_artefacts().evaluator)
+        person.has_sandbox = self._random.random() < 0.7
         self._note(person, f"trains to {loss:.4f}")
 
     async def _lose_machine(self, person: Contributor) -> None:
@@ -132,7 +131,8 @@ class Contributors:
     async def _submit(self, person: Contributor, requests: int | None = None) -> None:
         async def submit(client: Client, tickets: TicketFolder) -> None:
             model = (await convert_and_check(client.reader, self._project, person.model)).content
-            entered = await enter(client, tickets, self._project, model, score=self._dry_run, force=self._force)
+            score = partial(self._dry_run, person)
+            entered = await enter(client, tickets, self._project, model, score=score, force=self._force)
             entered.end(tickets, is_final=False)
 
         await self._run(person, submit, requests)
@@ -140,7 +140,7 @@ class Contributors:
     async def _resume(self, person: Contributor) -> None:
         async def resume(client: Client, tickets: TicketFolder) -> None:
             for path, ticket in tickets.list_open(self._market.deployment, client.address).tickets:
-                await resume_submission(client, tickets, path, ticket, score=self._dry_run)
+                await resume_submission(client, tickets, path, ticket, score=partial(self._dry_run, person))
 
         await self._run(person, resume, None)
 
@@ -169,7 +169,9 @@ class Contributors:
         self._note(person, f"{command.__name__}: {ending} {[outcome.name for outcome in outcomes]}")
         assert outcomes.count(Outcome.NONE) <= 1, f"{person.name} has paid a second bond"
 
-    async def _dry_run(self, _reader: object, _project: object, model: bytes) -> Trial:
+    async def _dry_run(self, person: Contributor, _reader: object, _project: object, model: bytes) -> Trial:
+        if not person.has_sandbox:
+            raise Retry(Reason.SANDBOX_UNAVAILABLE, "this is a laptop")
         outcome = await self._judge(model)
         if self._random.random() < 0.5:  # a rival's verdict arrives during the scoring
             await self._evaluate()

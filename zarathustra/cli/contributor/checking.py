@@ -32,7 +32,7 @@ def model_argument(command: F) -> F:
         "--force",
         is_flag=True,
         help="Go on even if the training rows show that the entry is no better than a constant, or was misread, "
-        "or if you may lose the bond or half of your reward.",
+        "or if you may lose the bond or half of your reward. It skips the dry run before the bond is paid.",
     )
     @wraps(command)
     def with_model(*args: Any, parameters: Path, fitted_on: Path | None, force: bool, **options: Any) -> Any:

@@ -25,7 +25,6 @@ from zarathustra.files.user_files import reserve_file
 from zarathustra.sdk.network.config import Network
 from zarathustra.sdk.submissions.sponsored import encode_entry, load_entry, pay_entry, prepare_entry, sign_entry
 from zarathustra.sdk.submissions.tickets import TicketFolder
-from zarathustra.system.terminal import confirm_if_interactive
 
 
 @click.command("sign-entry")
@@ -57,9 +56,7 @@ def consent(
         ticket = act(
             network,
             key,
-            lambda client: prepare_entry(
-                client, tickets, ProjectId(project_id), content, force=parameters.force, confirm=confirm_if_interactive
-            ),
+            lambda client: prepare_entry(client, tickets, ProjectId(project_id), content, force=parameters.force),
         )
         write(encode_entry(sign_entry(key, ticket, payer)))
     echo_rows({"signed": file, "payer runs": f"zarathustra submission pay-entry {file}"})

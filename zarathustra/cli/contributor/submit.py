@@ -42,7 +42,6 @@ from zarathustra.sdk.network.config import Network
 from zarathustra.sdk.projects.scoring import is_in_competition
 from zarathustra.sdk.submissions.flow import enter
 from zarathustra.sdk.submissions.tickets import TicketFolder
-from zarathustra.system.terminal import confirm_always, confirm_if_interactive
 
 
 def wait_option(command: F) -> F:
@@ -106,10 +105,9 @@ def submit(
     without a prize, a relayer does the rest, as long as it keeps running. Otherwise the entry stays on your machine,
     and you must run `zarathustra submission resume --wait` once the test set is released.
 
-    In a continuous project, this pays the bond, waits for the submission's turn, and reveals the entry. If the project
-    has a goal or a new champion, it first checks that the entry would keep its bond. If not, it stops. Before the first
-    win, it warns instead, and at a terminal gives you a minute to decline. An entry that cannot beat a new champion at
-    its turn is forfeited for one fee and stays private. Once the bond is paid, the command retries through outages
+    In a continuous project, this first makes a dry run in the sandbox, and stops if the entry would lose its bond. Then
+    it pays the bond, waits for the submission's turn, and reveals the entry. An entry that cannot beat a new champion
+    at its turn is forfeited for one fee and stays private. Once the bond is paid, the command retries through outages
     until the reveal deadline. If the queue is full, --wait also waits for a free slot.
 
     If the command is interrupted, run `submission resume`, which never pays twice. Repeating `submit` with the same key
@@ -148,7 +146,6 @@ def submit(
                 notify=notify,
                 force=parameters.force,
                 queue_seconds=wait or 0,
-                confirm=confirm_always if as_json else confirm_if_interactive,
                 note=note,
             )
             is_final = await follow_submission(client, tickets, entered, steps, wait, max_extensions)

@@ -20,6 +20,7 @@ from zarathustra.sdk.competitions.host.closing import close_project, describe_cl
 from zarathustra.sdk.inference.loading import fetch_predictor
 from zarathustra.sdk.network.client import Client, Reader
 from zarathustra.sdk.network.config import Network
+from zarathustra.sdk.projects.champions import review_champions
 from zarathustra.sdk.projects.listing import fetch_project_token
 from zarathustra.sdk.publishing import owner
 
@@ -90,8 +91,13 @@ def keep_champion(network: Network, project_id: ProjectId) -> None:
     """Keep a local copy of the model that the owner has paid for, if there is one. A failure is only a warning."""
 
     async def load_winner(reader: Reader) -> None:
-        if (await reader.market.fetch_stored_project(project_id)).champion_index != BASELINE_INDEX:
-            await fetch_predictor(reader, project_id)
+        index = (await reader.market.fetch_stored_project(project_id)).champion_index
+        if index == BASELINE_INDEX:
+            return
+        review = await review_champions(reader, project_id)
+        # After a collapse, the owner must choose a model by its number, so both are kept under theirs.
+        for champion in (index, review.fallback) if review.has_collapsed else (None,):
+            await fetch_predictor(reader, project_id, champion)
 
     try:
         read(network, load_winner)

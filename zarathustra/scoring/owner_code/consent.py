@@ -9,7 +9,6 @@ from zarathustra.system.config_folder import read_record, save_record
 class Consent(Enum):
     """A way in which the user has run an evaluator on this machine. It applies to that exact source only."""
 
-    SANDBOXED = "evaluators/sandboxed"  # by training or a dry run; `submit` may run it in the sandbox too
     OWN = "evaluators/own"  # by creating its project; `check` and `publish` may run it without a sandbox
 
     def record(self, evaluator: bytes) -> None:

@@ -38,7 +38,6 @@ from zarathustra.formats.versions import find_level, has_goal
 from zarathustra.relaying.ranking import LatePlace
 from zarathustra.scoring.evaluation import Score, evaluate, tie_failed_rounds
 from zarathustra.scoring.jobs import ScoringJob
-from zarathustra.scoring.owner_code.consent import Consent
 from zarathustra.scoring.scorer import Scorer
 from zarathustra.sdk.evaluation.clipping import describe_clipping
 from zarathustra.sdk.evaluation.holdout import validate_test_set
@@ -53,6 +52,7 @@ from zarathustra.sdk.projects.download import fetch_artefacts
 from zarathustra.sdk.projects.quotes import fetch_best_offer
 from zarathustra.sdk.projects.scoring import UNKNOWN_MEASURE, fetch_test_set
 from zarathustra.store.unixfs import compute_cid
+from zarathustra.telemetry.status_line import reporting_progress
 from zarathustra.wire.evaluator import EvaluateRequest, EvaluateResult
 
 FAILURES: Final = {
@@ -188,7 +188,8 @@ async def try_model(reader: Reader, project_id: ProjectId, parameters: bytes, *,
     if artefacts.spec.is_competition:
         trial = await _try_in_competition(reader, project_id, project, artefacts, request)
     else:
-        trial = await _try_against_champion(project, artefacts, request, trust_owner=trust_owner)
+        with reporting_progress("trying your model against the champion"):
+            trial = await _try_against_champion(project, artefacts, request, trust_owner=trust_owner)
         record.save_dry_run(compute_cid(parameters), trial.outcome)
         if trial.outcome in LOSES_BOND:
             bond = (await reader.tokens.fetch(project.params.token)).format(project.params.bond)
@@ -226,8 +227,6 @@ async def _try_against_champion(
         warnings = await describe_clipping(score, jobs[-1], pairs[-1][1], artefacts.spec) if pairs else ()
     if not is_sandboxed:
         warnings = (*warnings, NOT_SANDBOXED)
-    elif artefacts.spec.has_python_evaluator:
-        Consent.SANDBOXED.record(request.evaluator)
     level = find_level(request.evaluator) if pairs else None
     trial = build_trial(
         compute_scores(result), result.reason, project, pairs, level=level, is_worst_half=has_goal(request.evaluator)

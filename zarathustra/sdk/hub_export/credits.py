@@ -12,7 +12,7 @@ from zarathustra.core.types import Address, ProjectId, SubmissionIndex
 from zarathustra.formats.spec import ProjectSpec
 from zarathustra.sdk.inference.loading import fetch_description
 from zarathustra.sdk.network.client import Reader
-from zarathustra.sdk.projects.champions import ChampionReview, select_champion
+from zarathustra.sdk.projects.champions import ChampionReview, select_champion_to_use
 from zarathustra.sdk.projects.listing import fetch_metadata
 from zarathustra.sdk.projects.win_notes import Note, find_names, find_notes
 
@@ -49,7 +49,7 @@ async def fetch_provenance(
     reader: Reader, project_id: ProjectId, spec: ProjectSpec, chosen: int | None = None
 ) -> Provenance:
     """Return a champion's provenance. Raises Invalid(WRONG_PHASE) if it has no verified score."""
-    index, review = await select_champion(reader, project_id, chosen)
+    index, review = await select_champion_to_use(reader, project_id, chosen)
     project = await reader.market.fetch_stored_project(project_id)
     winners = await reader.market.fetch_winners(project_id)
     champion = await reader.market.fetch_submission(project_id, index)

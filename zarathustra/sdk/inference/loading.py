@@ -36,7 +36,7 @@ from zarathustra.sdk.inference.module_task import find_task
 from zarathustra.sdk.inference.predictor import Predictor
 from zarathustra.sdk.network.client import Reader
 from zarathustra.sdk.network.files import NetworkFiles
-from zarathustra.sdk.projects.champions import select_champion
+from zarathustra.sdk.projects.champions import select_champion_to_use
 from zarathustra.sdk.projects.documents import read_document
 from zarathustra.sdk.projects.download import fetch_referenced_file, fetch_spec
 from zarathustra.sdk.projects.folder import (
@@ -58,7 +58,8 @@ async def fetch_predictor(reader: Reader, project_id: ProjectId, champion: int |
     """Return an earlier `champion`, or the current one, which is the baseline until a submission has won.
 
     Its files are kept in the user's configuration folder, so a later call works even if the network has lost them.
-    Raises Retry(UNAVAILABLE) when nobody serves a file, and Invalid when a file is malformed.
+    Raises Retry(UNAVAILABLE) when nobody serves a file, and Invalid when a file is malformed, or the current
+    champion has collapsed and was not asked for by its number.
     """
     try:
         copy = ChampionCopy(locate_champion_copy(reader.deployment, project_id, champion), reader.artefacts)
@@ -73,7 +74,7 @@ async def fetch_predictor(reader: Reader, project_id: ProjectId, champion: int |
 
 
 async def _fetch_champion(reader: Reader, project_id: ProjectId, champion: int | None) -> Predictor:
-    index, _ = await select_champion(reader, project_id, champion)
+    index, _ = await select_champion_to_use(reader, project_id, champion)
     project = await reader.market.fetch_project(project_id)
     parameters_cid = await reader.market.fetch_parameters_cid(project_id, index)
     spec = await fetch_spec(reader, project_id, "architecture", "preprocessing", project=project)

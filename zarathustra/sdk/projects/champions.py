@@ -1,4 +1,4 @@
-"""Selects a project's present or earlier champion, and warns if the present one has collapsed."""
+"""Selects a project's present or earlier champion, and notices if the present one has collapsed."""
 
 import asyncio
 from dataclasses import dataclass
@@ -43,6 +43,19 @@ class ChampionReview:
         )
 
 
+async def select_champion_to_use(
+    reader: Reader, project_id: ProjectId, champion: int | None
+) -> tuple[SubmissionIndex, ChampionReview]:
+    """Return the model that a user wants to run, as `select_champion` does, but a collapsed one only by its number."""
+    index, review = await _find_champion(reader, project_id, champion)
+    if champion is None and review.has_collapsed:
+        why = f"{review.warning} To use the present champion anyway, pass its number, {index}"
+        raise Invalid(Reason.BAD_ARGUMENT, why).with_own_remedy()
+    if review.warning:
+        warn_user(review.warning)
+    return index, review
+
+
 async def select_champion(
     reader: Reader, project_id: ProjectId, champion: int | None
 ) -> tuple[SubmissionIndex, ChampionReview]:
@@ -50,14 +63,20 @@ async def select_champion(
 
     Raises Invalid if that submission was never the champion.
     """
+    index, review = await _find_champion(reader, project_id, champion)
+    if review.warning:
+        warn_user(review.warning)
+    return index, review
+
+
+async def _find_champion(
+    reader: Reader, project_id: ProjectId, champion: int | None
+) -> tuple[SubmissionIndex, ChampionReview]:
     project = await reader.market.fetch_stored_project(project_id)
     if champion is not None and (isinstance(champion, bool) or not isinstance(champion, Integral)):
         raise Invalid(Reason.BAD_ARGUMENT, f"`champion` must be the number of a submission, not {champion!r}")
     if champion is None or champion == project.champion_index:
-        review = await review_champions(reader, project_id)
-        if review.warning:
-            warn_user(review.warning)
-        return project.champion_index, review
+        return project.champion_index, await review_champions(reader, project_id)
     index = SubmissionIndex(int(champion))
     if index == BASELINE_INDEX:
         return index, ChampionReview()

@@ -27,7 +27,6 @@ class Attempts:
     pending: SubmissionIndex | None
     finished: Mapping[SubmissionIndex, StoredSubmission]
     unrecognized: Mapping[SubmissionIndex, bytes]
-    uses_external_wallet: bool = False
 
 
 async def fetch_attempts(client: Client, new: Ticket) -> Attempts:
@@ -36,7 +35,7 @@ async def fetch_attempts(client: Client, new: Ticket) -> Attempts:
     revealed = {index: stored for index, stored in own.items() if stored.content == cid_hash(new.parameters_cid)}
     if (derive_salt := client.derive_salt) is None:
         judged = {index: stored for index, stored in revealed.items() if stored.status is SubmissionStatus.FINAL}
-        return Attempts(new, None, judged, {}, uses_external_wallet=True)
+        return Attempts(new, None, judged, {})
 
     def derive_ticket(*, earlier_attempts: int) -> Ticket:
         label = Cid(f"{new.parameters_cid}/{earlier_attempts}")

@@ -1,4 +1,4 @@
-"""Checks a model against the champion before its bond is paid, and acts on the decision of `decide_commit`.
+"""Checks a model against the champion before its bond is paid, and stops for any risk that `find_risk` names.
 
 The contracts limit the loss to one fee only if the champion changes after the commit.
 """
@@ -8,24 +8,20 @@ from dataclasses import dataclass, field, replace
 from typing import Final
 
 from zarathustra.chain.market import BASELINE_INDEX
-from zarathustra.core.bond_risk import Decision, NoScore, Risk, Situation, Step, decide_commit
+from zarathustra.core.bond_risk import LOSES_BOND, NoScore, Risk, Situation, find_risk
 from zarathustra.core.digests import cid_hash
-from zarathustra.core.errors import Invalid, ZarathustraError
+from zarathustra.core.errors import Invalid, Retry, ZarathustraError
 from zarathustra.core.formatting.turns import RESTORE_TICKET
-from zarathustra.core.outcomes import Outcome
+from zarathustra.core.outcomes import SCORED, Outcome
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import ProjectId, SubmissionIndex
-from zarathustra.formats.versions import has_goal
-from zarathustra.scoring.owner_code.consent import Consent
 from zarathustra.sdk.evaluation.dry_runs import OTHER_FROZEN_WEIGHTS, Trial, check_cap_loss, try_model
 from zarathustra.sdk.network.client import Reader
 from zarathustra.sdk.projects.cap_warnings import fetch_contributor_warnings
 from zarathustra.sdk.projects.champion_records import ChampionRecord, fetch_champion_record
-from zarathustra.sdk.projects.download import fetch_spec
 from zarathustra.sdk.submissions.attempts import Attempts
 from zarathustra.sdk.submissions.retrying import Notice, Notify, build_warning
 from zarathustra.sdk.submissions.tickets import Ticket, TicketFolder
-from zarathustra.system.terminal import Confirm, confirm_always
 
 STOP_REASONS: Final = (Reason.NEW_CHAMPION, Reason.BOND_AT_RISK)
 OVERRIDE: Final = "To submit anyway, pass --force (force=True in Python)"
@@ -42,13 +38,28 @@ UNSURE_WIN: Final = (
 TryModel = Callable[[Reader, ProjectId, bytes], Awaitable[Trial]]
 
 
-async def validate_may_score(reader: Reader, project_id: ProjectId) -> None:
-    """Raise Invalid unless a submission may start a dry run by itself, and that run would predict the verdict."""
+class DryRunImpossibleError(Invalid):
+    """No dry run can predict the verdict on this machine, so a second attempt would not help."""
+
+
+async def predict_verdict(reader: Reader, project_id: ProjectId, model: bytes, score: TryModel) -> Trial:
+    """Make a submission's own dry run, which runs an owner's code only in the sandbox.
+
+    Raises DryRunImpossibleError if the project has a gate, or needs a sandbox that this machine lacks.
+    """
     if await reader.market.find_gate(project_id) is not None:
-        raise Invalid(Reason.BAD_EVALUATOR, "the public rows of a gated project do not predict its verdict")
-    spec = await fetch_spec(reader, project_id, "evaluator")
-    if spec.has_python_evaluator and not Consent.SANDBOXED.is_given(spec.get_file("evaluator")):
-        raise Invalid(Reason.BAD_EVALUATOR, "you have not run the owner's Python code in this machine's sandbox")
+        raise DryRunImpossibleError(Reason.BAD_EVALUATOR, "a gated project's public rows do not predict its verdict")
+    try:
+        return await score(reader, project_id, model)
+    except Retry as error:
+        if error.reason is Reason.SANDBOX_UNAVAILABLE:
+            raise DryRunImpossibleError(error.reason, "this machine has no sandbox") from error
+        raise
+
+
+def _is_verdict_on_model(outcome: Outcome) -> bool:
+    """Return whether a dry run's outcome says something about the model, as a failure of the evaluator does not."""
+    return outcome in SCORED or outcome in LOSES_BOND
 
 
 @dataclass(frozen=True)
@@ -60,14 +71,12 @@ class ChampionCheck:
     notify: Notify
     score: TryModel = try_model
     force: bool = False
-    confirm: Confirm = confirm_always
     _champions: set[str] = field(default_factory=set, init=False)  # met by this command, which may wait for a slot
-    _confirmed: set[Risk] = field(default_factory=set, init=False)
 
     async def run(self, model: bytes, attempts: Attempts) -> None:
-        """Raise Invalid(NEW_CHAMPION) if the decision is to stop, and Invalid(BOND_AT_RISK) if a person declines."""
+        """Raise Invalid(NEW_CHAMPION) or, before the first win, Invalid(BOND_AT_RISK) if the bond must not be paid."""
         project_id, checked = attempts.ticket.project_id, None
-        self._warn_of_lost_tickets(attempts)
+        self._check_lost_tickets(attempts)
         self._report_verdicts(attempts)
         # Scoring takes time, in which yet another model can win.
         while (record := await fetch_champion_record(self.reader, project_id)) != checked:
@@ -77,11 +86,20 @@ class ChampionCheck:
             await self._check_against(record, model, attempts)
             checked = record
 
-    def _warn_of_lost_tickets(self, attempts: Attempts) -> None:
+    def _check_lost_tickets(self, attempts: Attempts) -> None:
         for index, commitment in attempts.unrecognized.items():
             if not self.tickets.has_ticket(attempts.ticket.chain_id, attempts.ticket.project_id, commitment):
-                why = f"Your submission {index} is not revealed, and this file does not restore its missing ticket."
-                self.notify(build_warning(f"{why} {RESTORE_TICKET} This file pays a bond of its own."))
+                why = f"your submission {index} is not revealed, and this file does not restore its missing ticket"
+                self._stop(Reason.BOND_AT_RISK, f"{why}. {RESTORE_TICKET} This file would pay a bond of its own")
+
+    def _stop(self, reason: Reason, why: str, override: str = OVERRIDE) -> None:
+        """Raise Invalid, or only warn if the submission is forced."""
+        if not self.force:
+            raise Invalid(reason, f"{why}. {override}").with_own_remedy()
+        self._warn(why)
+
+    def _warn(self, why: str) -> None:
+        self.notify(build_warning(f"{why[0].upper()}{why[1:]}."))
 
     def _report_verdicts(self, attempts: Attempts) -> None:
         if not attempts.finished:
@@ -96,9 +114,16 @@ class ChampionCheck:
         situation = await self._fetch_situation(record, attempts)
         if situation.has_new_champion and not situation.is_copy:
             self.notify(await self._describe_new_champion(situation.champion, attempts.ticket))
-        if decide_commit(situation).step is Step.DRY_RUN:
+        if situation.dry_run is NoScore.NOT_STARTED and not self.force and find_risk(situation) is None:
             situation, failure = await self._add_dry_run(situation, project_id, model)
-        await self._act(decide_commit(situation), situation, project_id, failure)
+        if risk := find_risk(situation):
+            reason = Reason.NEW_CHAMPION if situation.has_winner else Reason.BOND_AT_RISK
+            override = "To accept that, submit again" if risk is Risk.CAPPED else OVERRIDE
+            self._stop(reason, _describe_risk(risk, situation, project_id, failure), override)
+        elif situation.dry_run is NoScore.IMPOSSIBLE:
+            self._warn(_describe_risk(Risk.UNTRIED, situation, project_id, failure))
+        elif isinstance(situation.dry_run, Outcome):
+            self.notify(Notice("dry run", PREDICTIONS[situation.dry_run]))
 
     async def _describe_new_champion(self, index: SubmissionIndex, ticket: Ticket) -> Notice:
         champion = await self.reader.market.fetch_submission(ticket.project_id, index)
@@ -110,31 +135,27 @@ class ChampionCheck:
     async def _fetch_situation(self, record: ChampionRecord, attempts: Attempts) -> Situation:
         project_id, cid = attempts.ticket.project_id, attempts.ticket.parameters_cid
         project = await self.reader.market.fetch_project(project_id)
-        spec = await fetch_spec(self.reader, project_id, "evaluator", project=project)
         is_baseline = project.champion_index == BASELINE_INDEX
+        recorded = record.find_dry_run(cid)
         return Situation(
             champion=project.champion_index,
-            has_goal=has_goal(spec.get_file("evaluator")),
-            dry_run=record.find_dry_run(cid) or NoScore.NOT_STARTED,
+            dry_run=recorded if recorded and _is_verdict_on_model(recorded) else NoScore.NOT_STARTED,
             verdicts={index: stored.outcome for index, stored in attempts.finished.items()},
             is_copy=cid == project.params.parameters_cid if is_baseline else cid_hash(cid).hex() == record.champion,
             has_seen_other_champion=bool(record.list_seen() - {record.champion}),
             is_overtaken_meanwhile=len(self._champions) > 1,
-            uses_external_wallet=attempts.uses_external_wallet,
-            is_forced=self.force,
         )
 
     async def _add_dry_run(self, situation: Situation, project_id: ProjectId, model: bytes) -> tuple[Situation, str]:
         """Return the situation after a dry run and, if that gave no result, the reason."""
         try:
-            await validate_may_score(self.reader, project_id)
-        except ZarathustraError as error:
-            no_score = NoScore.NOT_ALLOWED if isinstance(error, Invalid) else NoScore.FAILED
-            return replace(situation, dry_run=no_score), error.message
-        try:
-            trial = await self.score(self.reader, project_id, model)
+            trial = await predict_verdict(self.reader, project_id, model, self.score)
+        except DryRunImpossibleError as error:
+            return replace(situation, dry_run=NoScore.IMPOSSIBLE), error.message
         except ZarathustraError as error:
             return replace(situation, dry_run=NoScore.FAILED), error.message
+        if not _is_verdict_on_model(trial.outcome):
+            return replace(situation, dry_run=NoScore.FAILED), f"the dry run ended with {trial.outcome.name}"
         for warning in check_cap_loss(trial):
             self.notify(build_warning(warning))
         chance = trial.promotion_chance
@@ -144,48 +165,28 @@ class ChampionCheck:
             self.notify(build_warning(OTHER_FROZEN_WEIGHTS))
         return replace(situation, dry_run=trial.outcome, cap_loss=trial.cap_loss), ""
 
-    async def _act(self, decision: Decision, situation: Situation, project_id: ProjectId, failure: str) -> None:
-        step, risk = decision
-        if risk is None:
-            if isinstance(outcome := situation.dry_run, Outcome):
-                self.notify(Notice("dry run", PREDICTIONS.get(outcome, f"your model is {outcome.name}")))
-            return
-        why = _describe_risk(risk, situation, project_id, failure)
-        if step is Step.STOP:
-            override = "To accept that, submit again" if risk is Risk.CAPPED else OVERRIDE
-            raise Invalid(Reason.NEW_CHAMPION, f"{why}. {override}").with_own_remedy()
-        self.notify(build_warning(f"{why[0].upper()}{why[1:]}."))
-        if step is Step.ASK and risk not in self._confirmed:
-            project = await self.reader.market.fetch_stored_project(project_id)
-            bond = (await self.reader.tokens.fetch(project.token)).format(project.bond)
-            if not await self.confirm(f"Submit anyway, and probably lose the bond of {bond}?"):
-                raise Invalid(Reason.BOND_AT_RISK, f"the model was not submitted. {OVERRIDE}")
-            self._confirmed.add(risk)
-
 
 def _describe_risk(risk: Risk, situation: Situation, project_id: ProjectId, failure: str) -> str:
     champion = "the new champion" if situation.has_new_champion else "the champion"
+    dry_run = f"`zarathustra submission dry-run {project_id} FILE` (`project.dry_run(…)` in Python)"
     match risk:
         case Risk.ALREADY_WON:
             show = f"zarathustra submission show {project_id} {situation.champion}"
             return f"this model has won, and is already the champion: `{show}` shows your reward"
         case Risk.COPY_OF_CHAMPION:
-            return "this model is already the champion, so it cannot win, and can cost you the fee"
+            return "this model is already the champion, so it cannot win, and would cost you the fee. Train it further"
         case Risk.FAILED_BEFORE:
             verdict = "WORSE than the same champion" if situation.was_worse else "INVALID"
             return f"this model was {verdict} when operators scored it, and would lose its bond"
         case Risk.FAILS_DRY_RUN:
             why = f"your model is {situation.dry_run.name} in a dry run against {champion}, and would lose its bond"
-            return (
-                f"{why}. Get the champion with `zarathustra project pull {project_id} FOLDER` (`project.pull_to(…)` "
-                "in Python), and train on"
-            )
+            if situation.dry_run is Outcome.INVALID:
+                return f"{why}. {dry_run} shows the reason"
+            pull = f"`zarathustra project pull {project_id} FOLDER` (`project.pull_to(…)` in Python)"
+            return f"{why}. Get the champion with {pull}, and train on"
         case Risk.UNTRIED:
             cause = f" ({failure})" if failure else ""
-            advice = (
-                f"`zarathustra submission dry-run {project_id} FILE` (`project.dry_run(…)` in Python) shows for free "
-                "whether it would lose its bond"
-            )
+            advice = f"{dry_run} shows for free whether it would lose its bond"
             return f"your model was not tried against {champion}{cause}. {advice}"
         case Risk.CAPPED:
             return "another model has won meanwhile, and the cap would now take half of your reward or more"

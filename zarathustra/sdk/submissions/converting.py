@@ -30,6 +30,9 @@ if TYPE_CHECKING:  # the converters are imported lazily, because files of predic
     from zarathustra.sdk.evaluation.label_check import LabelCheck
 
 TARGET: Final = "target"  # the tensor that `project init` writes
+SUBMIT_ONLY_WEIGHTS: Final = (
+    "Operators take only its weights. If the difference is meant, pass its state dict, or `force=True`"
+)
 SAMPLE_KEY: Final = bytes(16)  # seed of the generated samples on which a conversion is verified
 
 
@@ -47,7 +50,9 @@ async def fetch_architecture(reader: Reader, project_id: ProjectId) -> AnyArchit
     return (await fetch_spec(reader, project_id, "architecture")).architecture
 
 
-async def convert_model(reader: Reader, project_id: ProjectId, model: Any) -> tuple[bytes, Usage | None]:
+async def convert_model(
+    reader: Reader, project_id: ProjectId, model: Any, *, force: bool = False
+) -> tuple[bytes, Usage | None]:
     """Convert a contributor's model to the file that a project accepts. Return the file and its resource usage.
 
     If the project accepts any architecture, the model may be anything that `import_model` supports, and the conversion
@@ -55,9 +60,10 @@ async def convert_model(reader: Reader, project_id: ProjectId, model: Any) -> tu
     limits. If the architecture is fixed, the model is a set of weights, as `encode_model` reads them, and the usage is
     None. A competition on predictions takes a table or its file.
 
-    Raises Invalid if the model is unsupported or does not fit the project.
+    Raises Invalid if the model is unsupported or does not fit the project, or, without `force`, if it is a module that
+    computes something else than the project's model.
     """
-    return await _convert(reader, project_id, model, await fetch_architecture(reader, project_id), None)
+    return await _convert(reader, project_id, model, await fetch_architecture(reader, project_id), None, force=force)
 
 
 async def convert_and_check(
@@ -78,7 +84,7 @@ async def convert_and_check(
             raise Invalid(Reason.BAD_SETTING, "this project takes no fitted models, so leave out `fitted_on`")
         if artefacts:
             model = await asyncio.to_thread(_import_for_project, artefacts, architecture, model, fitted_on, force=force)
-    content, usage = await _convert(reader, project_id, model, architecture, artefacts)
+    content, usage = await _convert(reader, project_id, model, architecture, artefacts, force=force)
     if artefacts is None or not artefacts.data or artefacts.spec.prediction_files:
         return CheckedModel(content, usage, None)
     from zarathustra.sdk.evaluation.label_check import check_labels
@@ -91,7 +97,13 @@ async def convert_and_check(
 
 
 async def _convert(
-    reader: Reader, project_id: ProjectId, model: Any, architecture: AnyArchitecture, artefacts: Artefacts | None
+    reader: Reader,
+    project_id: ProjectId,
+    model: Any,
+    architecture: AnyArchitecture,
+    artefacts: Artefacts | None,
+    *,
+    force: bool = False,
 ) -> tuple[bytes, Usage | None]:
     content = await asyncio.to_thread(_read_if_file, model)
     if not isinstance(architecture, OpenArchitecture):
@@ -99,7 +111,7 @@ async def _convert(
             model = _read_policy(model, architecture)
         _require_weights_only(model, content)
         if architecture.weights:
-            return await _convert_state(reader, project_id, model, architecture), None
+            return await _convert_state(reader, project_id, model, architecture, force=force), None
         return await asyncio.to_thread(encode_model, model), None
     if not is_model_file(content):
         artefacts = artefacts or await _fetch_artefacts(reader, project_id)
@@ -120,12 +132,15 @@ def _read_policy(model: Any, architecture: Architecture) -> Any:
     return policy
 
 
-async def _convert_state(reader: Reader, project_id: ProjectId, model: Any, architecture: Architecture) -> bytes:
+async def _convert_state(
+    reader: Reader, project_id: ProjectId, model: Any, architecture: Architecture, *, force: bool
+) -> bytes:
     """Convert the weights of an owner's module. The base is large, so it is downloaded only if it is needed."""
     base = await _fetch_base(reader, project_id) if architecture.fixed or _is_saved_by_library(model) else b""
     weights = await asyncio.to_thread(encode_weights, model, architecture, base)
     if _is_own_module(model):
-        await _warn_of_other_function(reader, project_id, model, architecture, weights, base)
+        base = base or await _fetch_base(reader, project_id)
+        await asyncio.to_thread(_compare_with_project, model, architecture, weights, base, force=force)
     return weights
 
 
@@ -134,16 +149,17 @@ def _is_own_module(model: Any) -> bool:
     return hasattr(type(model), "named_modules") and not isinstance(getattr(model, "architecture", None), Architecture)
 
 
-async def _warn_of_other_function(
-    reader: Reader, project_id: ProjectId, module: Any, architecture: Architecture, weights: bytes, base: bytes
-) -> None:
+def _compare_with_project(module: Any, architecture: Architecture, weights: bytes, base: bytes, *, force: bool) -> None:
+    """Raise Invalid if a module computes something else than the project's model, unless `force` is set."""
     try:
-        from zarathustra.converters.modules.loading import list_differences  # needs the extra `torch`
+        from zarathustra.converters.modules import loading  # needs the extra `torch`
 
-        base = base or await _fetch_base(reader, project_id)
-        differences = await asyncio.to_thread(list_differences, module, architecture, weights, base)
-    except Exception as error:  # noqa: BLE001  (a module may raise anything, and advice must not stop a submission)
-        differences = [f"the module could not be compared with the project's model: {error}"]
+        differences = loading.list_differences(module, architecture, weights, base)
+    except Exception as error:  # noqa: BLE001  (a module may raise anything, and only a measured difference stops it)
+        warn_user(f"the module could not be compared with the project's model: {error}")
+        return
+    if not force:
+        loading.require_same_function(differences, SUBMIT_ONLY_WEIGHTS)
     for difference in differences:
         warn_user(difference)
 

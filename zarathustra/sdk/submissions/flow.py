@@ -39,7 +39,6 @@ from zarathustra.sdk.submissions.retrying import Notice, Notify, log_notice, ret
 from zarathustra.sdk.submissions.revealing import Revealer, has_python_evaluator
 from zarathustra.sdk.submissions.tickets import Ticket, TicketFolder
 from zarathustra.store.unixfs import compute_cid
-from zarathustra.system.terminal import Confirm, confirm_always
 
 NEVER: Final = BlockNumber(2**64)
 
@@ -123,7 +122,6 @@ async def enter(  # noqa: PLR0913  (the options are keywords)
     score: TryModel = try_model,
     force: bool = False,
     queue_seconds: float = 0,
-    confirm: Confirm = confirm_always,
     note: str = "",
 ) -> Entered:
     """Submit a model: validate it, pay the bond, and return once it is revealed, forfeited or final.
@@ -131,9 +129,9 @@ async def enter(  # noqa: PLR0913  (the options are keywords)
     Until the caller calls `end` on the result, submitting the same model again continues the same submission, even from
     another process. Raises Invalid before anything is saved or paid if operators or the contracts would reject the
     model, and as `ChampionCheck` does, which `force` overrides. If the queue is full, this waits up to `queue_seconds`
-    for a free slot, and then repeats all checks. `confirm` is asked before a bond is paid that will probably be lost.
+    for a free slot, and then repeats all checks.
     """
-    check = ChampionCheck(client.reader, tickets, skip_repeats(notify), score, force, confirm)
+    check = ChampionCheck(client.reader, tickets, skip_repeats(notify), score, force)
 
     async def submit() -> Entered:
         path, ticket = await _validate_and_save_model(client, tickets, project_id, parameters, check)
@@ -151,14 +149,13 @@ async def commit_model(
     notify: Notify = log_notice,
     *,
     force: bool = False,
-    confirm: Confirm = confirm_always,
     note: str = "",
 ) -> SubmissionIndex:
     """Commit to a model and pay the bond, without revealing it. Call `resume_submission` afterwards to reveal it.
 
-    Raises Invalid before anything is saved or paid if operators or the contracts would reject the model.
+    Raises Invalid before anything is saved or paid, as `enter` does.
     """
-    check = ChampionCheck(client.reader, tickets, notify, force=force, confirm=confirm)
+    check = ChampionCheck(client.reader, tickets, notify, force=force)
 
     async def submit() -> SubmissionIndex:
         path, ticket = await _validate_and_save_model(client, tickets, project_id, parameters, check)
@@ -248,7 +245,7 @@ async def resume_submission(
     Errors have the details `ticket`, `index` and `reveal_until`. If the model's file is missing and could not be
     uploaded, this raises Invalid(BAD_TICKET) before paying.
     """
-    check = ChampionCheck(client.reader, tickets, notify, score)
+    check = ChampionCheck(client.reader, tickets, notify, score, force=tickets.is_forced(ticket))
     await retry(lambda: _check_unpaid_ticket(client, tickets, path, ticket, check), notify)
     return await _commit_and_reveal(client, tickets, path, ticket, tell, notify=notify, score=score)
 

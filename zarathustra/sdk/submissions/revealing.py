@@ -26,14 +26,13 @@ from zarathustra.sdk.evaluation.dry_runs import Trial
 from zarathustra.sdk.network.client import Client, Reader
 from zarathustra.sdk.network.polling import POLL_SECONDS
 from zarathustra.sdk.projects.download import fetch_spec
-from zarathustra.sdk.submissions.champion_check import TryModel, validate_may_score
+from zarathustra.sdk.submissions.champion_check import TryModel, predict_verdict
 from zarathustra.sdk.submissions.contributor import find_submission, read_saved_parameters, show
 from zarathustra.sdk.submissions.retrying import Notice, Notify, can_never_reveal, retry
 from zarathustra.sdk.submissions.tickets import Ticket, TicketFolder
 from zarathustra.sdk.submissions.turns import fetch_turn, wait_for_action
 
 USUAL_BLOCKS: Final = 8  # typical blocks per turn, apart from the seed delay: reveal, evaluation and certificate
-NO_ENGINE: Final = MACHINE_REASONS | {Reason.SANDBOX_UNAVAILABLE}
 
 
 class Revealer:
@@ -148,7 +147,7 @@ class Revealer:
             return reveal_blocks if left is None else left
 
         def is_fatal(error: ZarathustraError) -> bool:
-            return isinstance(error, Invalid) or error.reason in NO_ENGINE
+            return isinstance(error, Invalid) or error.reason in MACHINE_REASONS
 
         margin = max(LAST_BLOCKS, await count_blocks_left() // 2)
         scoring = asyncio.create_task(retry(lambda: self._dry_run_model(model), self._notify, is_fatal=is_fatal))
@@ -163,9 +162,8 @@ class Revealer:
             await asyncio.gather(scoring, return_exceptions=True)  # its sandbox must be gone before the command ends
 
     async def _dry_run_model(self, model: Path) -> Trial:
-        reader = self._reader
-        await validate_may_score(reader, self._project_id)
-        return await self._score(reader, self._project_id, read_saved_parameters(self._ticket, model))
+        content = read_saved_parameters(self._ticket, model)
+        return await predict_verdict(self._reader, self._project_id, content, self._score)
 
     async def _give_up(self, index: SubmissionIndex) -> None:
         ticket = self._ticket

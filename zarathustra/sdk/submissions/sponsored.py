@@ -33,7 +33,6 @@ from zarathustra.sdk.submissions.tickets import Ticket, TicketFolder, parse_docu
 from zarathustra.signing.ecdsa import sign_digest
 from zarathustra.signing.keys import EcdsaSecretKey
 from zarathustra.store.unixfs import compute_cid
-from zarathustra.system.terminal import Confirm, confirm_always
 
 FORMAT: Final = "signed-entry/1"
 MAX_BYTES: Final = 64 * 1024  # a contract's signature may be long
@@ -64,13 +63,7 @@ class SignedEntry:
 
 
 async def prepare_entry(
-    client: Client,
-    tickets: TicketFolder,
-    project_id: ProjectId,
-    parameters: bytes,
-    *,
-    force: bool = False,
-    confirm: Confirm = confirm_always,
+    client: Client, tickets: TicketFolder, project_id: ProjectId, parameters: bytes, *, force: bool = False
 ) -> Ticket:
     """Save a submission whose bond a sponsor will pay, and return its local record (ticket). This needs no ETH.
 
@@ -87,7 +80,7 @@ async def prepare_entry(
         if attempts.pending is not None:
             why = f"this model is already submission {attempts.pending}: submit it again to continue"
             raise Invalid(Reason.WRONG_PHASE, why)
-        await ChampionCheck(client.reader, tickets, log_notice, force=force, confirm=confirm).run(parameters, attempts)
+        await ChampionCheck(client.reader, tickets, log_notice, force=force).run(parameters, attempts)
         ticket = attempts.ticket
         tickets.leave_to_payer(ticket)  # written first, so that `resume` cannot pay after a crash here
         tickets.create(ticket, parameters)

@@ -50,26 +50,27 @@ def load_module(folder: str | PathLike[str]) -> nn.Module:
     return to_torch(*_read_model(folder))
 
 
-def load_champion(module: ModuleT, folder: str | PathLike[str]) -> ModuleT:
+def load_champion(module: ModuleT, folder: str | PathLike[str], *, force: bool = False) -> ModuleT:
     """Load a project's champion into an instance of the owner's class, and return it in evaluation mode.
 
-    This also restores the fixed tensors, such as random buffers, which a submission must not change. It warns if
-    the module computes something else than the project's model.
+    This also restores the fixed tensors, such as random buffers, which a submission must not change.
 
     Args:
         module: An instance of the class from which the owner created the project, or a Stable-Baselines3 model
             like the owner's. Its VecNormalize gets the champion's statistics.
         folder: The pulled project. An owner's own folder has the baseline instead.
+        force: Load the weights even if the module computes something else than the project's model.
 
     Raises:
-        Invalid: The module does not fit the project, or a file is missing or malformed.
+        Invalid: The module does not fit the project or computes something else, or a file is missing or malformed.
+            The module then stays unchanged.
 
     Example:
         module = zarathustra.load_champion(Surrogate(), "project-2")
     """
     from zarathustra.converters.modules.loading import load_into  # needs the extra `torch`
 
-    return load_into(module, *_read_model(folder))
+    return load_into(module, *_read_model(folder), force=force)
 
 
 def generate_data(

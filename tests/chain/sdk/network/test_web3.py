@@ -105,7 +105,7 @@ def test_from_web3_submits_a_model_with_each_account_type(
     w3, signer = choose(network.rpc_urls[0])
     Path("model.safetensors").write_bytes(build_random_parameters(load_artefacts().architecture, seed=7))
     project = Zarathustra.from_web3(w3, signer, network="network.json").project(1)
-    submission = project.submit("model.safetensors", wait=True)
+    submission = project.submit("model.safetensors", wait=True, force=True)
     assert submission.outcome is Outcome.IMPROVED
     if isinstance(signer, Wallet):
         assert signer.shown[0] == TERMS.bond  # then the reveal, which pays nothing

@@ -60,11 +60,14 @@ async def test_saved_project_without_a_goal_is_published_pulled_and_dry_run(mark
     assert "clipped" in describe_trial(await dry_runs.try_model(owner.reader, project_id, weights))["warning"]
 
     torch.nn.init.constant_(module.weight, 1000)
+    other = torch.nn.Sequential(module, torch.nn.Tanh())
+    with pytest.raises(Invalid, match=r"returns other outputs.*state dict"):
+        await convert_model(owner.reader, project_id, other)
     with print_warnings((printed := []).append):
-        for entry, warnings in ((module, 0), (torch.nn.Sequential(module, torch.nn.Tanh()), 1)):
-            assert (await convert_model(owner.reader, project_id, entry))[0] == weights
-            assert len(printed) == warnings
-    assert "returns other outputs" in printed[0]
+        for entry, force in ((module, False), (other.state_dict(), False), (other, True)):
+            assert (await convert_model(owner.reader, project_id, entry, force=force))[0] == weights
+    (warning,) = printed
+    assert "returns other outputs" in warning
 
 
 async def test_very_good_baseline_with_a_goal_is_checked_published_and_dry_run(market, tmp_path, monkeypatch):

@@ -1,4 +1,4 @@
-"""Tests that a new champion and a lost machine cost no bond. Dry runs use the real sandbox."""
+"""Tests that a bad model, a new champion and a lost machine cost no bond. Dry runs use the sandbox by default."""
 
 import asyncio
 import shutil
@@ -10,15 +10,15 @@ import pytest
 
 from tests.kit.chain.accounts import open_account, publish
 from tests.kit.chain.market import ACCOUNTS, CONTRIBUTOR, IMPROVED, OWNER, TestMarket, Verdict
+from tests.kit.dry_runs import lack_sandbox, never_score, predict
 from tests.kit.line_project import GOAL, LINE_TERMS, build_artefacts, build_model, open_with_key
 from tests.kit.waiting import within
-from zarathustra import generate_data
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.outcomes import Outcome
+from zarathustra.core.reasons import Reason
 from zarathustra.sdk.api.projects import ProjectHandle
 from zarathustra.sdk.evaluation import dry_runs
 from zarathustra.sdk.network.client import Client
-from zarathustra.sdk.submissions import retrying
 from zarathustra.sdk.submissions.contributor import commit, create_ticket, reveal, save_or_reuse_ticket
 from zarathustra.sdk.submissions.flow import commit_model, enter, resume_submission
 from zarathustra.sdk.submissions.retrying import Notice
@@ -82,28 +82,19 @@ async def notebook(market, tmp_path, monkeypatch, request):
     return opened
 
 
-async def never_score(*_):
-    raise AssertionError("the owner's code must not run")
-
-
-async def decline(_question):
-    return False
-
-
-async def test_before_the_first_win_a_person_keeps_the_bond_and_a_script_is_warned(notebook):
-    generate_data(notebook.folder, 8)
-    with pytest.raises(Invalid, match="bond_at_risk"):
-        await notebook.submit(BAD, confirm=decline)
+@pytest.mark.parametrize("notebook", [GOAL, None], indirect=True)
+async def test_worse_model_is_stopped_before_the_first_win_unless_it_is_forced(notebook, capsys):
+    with pytest.raises(Invalid, match=r"bond_at_risk.*WORSE in a dry run.*--force"):
+        await notebook.submit(BAD)
+    assert "trying your model against the champion" in capsys.readouterr().err
     assert await notebook.count_bonds() == 0
     assert not notebook.tickets.list_open(notebook.market.deployment, notebook.client.address).tickets
-    notebook.notices.clear()
-    await notebook.submit(BAD, score=never_score)
+    await notebook.submit(BAD, score=never_score, force=True)
     assert "WORSE in a dry run" in notebook.output
     assert await notebook.count_bonds() == 1
-    assert "lose your bond of" in repr(await dry_runs.try_model(notebook.client.reader, 1, BAD))
 
 
-async def test_python_warns_of_the_bond_without_looking_for_a_terminal(notebook, monkeypatch, tmp_path):
+async def test_python_stops_for_the_recorded_dry_run(notebook, tmp_path, monkeypatch):
     def run(work):
         return asyncio.run_coroutine_threadsafe(work, loop).result()
 
@@ -111,46 +102,63 @@ async def test_python_warns_of_the_bond_without_looking_for_a_terminal(notebook,
     connection = SimpleNamespace(
         has_key=True, read=lambda work: run(work(client.reader)), act=lambda work: run(work(client, notebook.tickets))
     )
-    project, warnings = ProjectHandle(connection, 1), []
-    monkeypatch.setattr(retrying, "get_logger", lambda: SimpleNamespace(warning=warnings.append))
-    monkeypatch.setattr("zarathustra.system.terminal._is_interactive", lambda: 1 / 0)
-    generate_data(notebook.folder, 8)
+    project = ProjectHandle(connection, 1)
+    file.write_bytes(BAD)
+    assert "lose your bond of" in repr(await asyncio.to_thread(project.dry_run, file))
+    monkeypatch.setattr(dry_runs, "_try_against_champion", never_score)
 
-    for send, model in ((project.submit, BAD), (project.commit, build_model(3))):
-        file.write_bytes(model)
-        await asyncio.to_thread(send, file)
+    for send in (project.submit, project.commit):
+        with pytest.raises(Invalid, match="WORSE in a dry run"):
+            await asyncio.to_thread(send, file)
 
-    assert " ".join(warnings).count("WORSE in a dry run") == await notebook.count_bonds() == 2
+    assert await notebook.count_bonds() == 0
+
+
+async def test_dry_run_without_a_verdict_on_the_model_stops_the_submission(notebook):
+    async def lack_scipy(*_):
+        raise Retry(Reason.NO_SCIPY, "this project's evaluator needs scipy")
+
+    for score, cause in ((lack_scipy, "needs scipy"), (predict(Outcome.EVALUATOR_FAILED), "EVALUATOR_FAILED")):
+        with pytest.raises(Invalid, match=f"was not tried.*{cause}"):
+            await notebook.submit(BEST, score=score)
+    assert await notebook.count_bonds() == 0
 
 
 @pytest.mark.parametrize("uses_wallet", [False, True])
-async def test_repeated_submission_reports_its_verdict_before_it_pays(notebook, uses_wallet):
+async def test_model_that_operators_judged_worse_is_not_paid_for_again(notebook, uses_wallet):
     if uses_wallet:
         notebook.client = replace(notebook.client, derive_salt=None)
-    await notebook.submit(BAD, score=never_score, confirm=decline)
+    await notebook.submit(BAD, score=lack_sandbox)
     await notebook.market.certify(Verdict(challenger_score=-5_000_000, gain_lower_bound=-5_000_000))
     notebook.lose_machine()
-    with pytest.raises(Invalid, match="bond_at_risk"):
-        await notebook.submit(BAD, confirm=decline)
+    with pytest.raises(Invalid, match="was WORSE than the same champion"):
+        await notebook.submit(BAD, score=never_score)
     assert "WORSE as submission 1" in notebook.output
     assert await notebook.count_bonds() == 1
-    assert (await notebook.submit(BAD, confirm=decline, force=True)).index == 2
+    assert (await notebook.submit(BAD, force=True)).index == 2
+
+
+async def test_other_file_pays_no_second_bond_beside_a_lost_ticket(notebook):
+    await commit_model(notebook.client, notebook.tickets, 1, FAIR, force=True)
+    notebook.lose_machine()
+    with pytest.raises(Invalid, match="submission 1 is not revealed"):
+        await notebook.submit(BEST, score=never_score)
+    assert await notebook.count_bonds() == 1
+    assert (await notebook.submit(FAIR, score=never_score)).index == 1
 
 
 async def test_third_pending_commit_says_what_to_do(notebook):
     for model in (FAIR, GOOD):
-        await commit_model(notebook.client, notebook.tickets, 1, model)
+        await commit_model(notebook.client, notebook.tickets, 1, model, force=True)
     with pytest.raises(Invalid, match=r"as many pending submissions.*submission resume --wait") as caught:
         await commit_model(notebook.client, notebook.tickets, 1, BEST)
     assert caught.value.details["error"] == "TooManyPendingOfAccount"
 
 
-@pytest.mark.parametrize("notebook", [GOAL, None], indirect=True)
-async def test_after_training_only_a_model_that_would_lose_its_bond_is_stopped(notebook):
-    generate_data(notebook.folder, 8)
+async def test_after_a_win_only_a_model_that_would_lose_its_bond_is_stopped(notebook):
     await notebook.add_rival()
     await notebook.pull()
-    with pytest.raises(Invalid, match="WORSE in a dry run"):
+    with pytest.raises(Invalid, match=r"new_champion.*WORSE in a dry run"):
         await notebook.submit(FAIR)
     assert await notebook.count_bonds() == 0
     await notebook.submit(BEST)
@@ -160,7 +168,6 @@ async def test_after_training_only_a_model_that_would_lose_its_bond_is_stopped(n
 
 async def test_lucky_dry_run_is_reported_with_its_chance(notebook, monkeypatch):
     monkeypatch.setattr(dry_runs, "_forecast", lambda *_: (0.55, 0.0))
-    generate_data(notebook.folder, 8)
     await notebook.submit(BEST)
     assert "wins on only about 55% of the operators' seeds" in notebook.output
 
@@ -173,26 +180,20 @@ async def test_own_win_is_not_announced_as_a_rivals(notebook):
     assert "since you started" not in notebook.output
 
 
-async def test_old_weights_are_checked_on_a_machine_that_has_seen_only_the_new_champion(notebook):
+async def test_without_a_sandbox_a_new_machine_warns_and_runs_no_code(notebook, monkeypatch):
+    async def has_no_sandbox(_scorer):
+        return False
+
+    monkeypatch.setattr(dry_runs, "has_sandbox", has_no_sandbox)
+    monkeypatch.setattr(dry_runs, "score_unsandboxed", never_score)
     await notebook.add_rival()
     notebook.lose_machine()
-    shutil.rmtree(notebook.folder)
-    await notebook.pull()
-    generate_data(notebook.folder, 8)
-    with pytest.raises(Invalid, match="WORSE in a dry run"):
-        await notebook.submit(FAIR)
-    assert await notebook.count_bonds() == 0
-
-
-async def test_without_consent_a_new_machine_warns_that_the_model_is_unchecked(notebook):
-    await notebook.add_rival()
-    notebook.lose_machine()
-    await notebook.submit(FAIR, score=never_score)
-    assert "was not tried against the champion" in notebook.output
+    await notebook.submit(FAIR)
+    assert "was not tried against the champion (this machine has no sandbox)" in notebook.output
+    assert await notebook.count_bonds() == 1
 
 
 async def test_sponsored_entry_that_would_lose_its_bond_needs_force(notebook):
-    generate_data(notebook.folder, 8)
     await notebook.add_rival()
     with pytest.raises(Invalid, match="WORSE in a dry run"):
         await prepare_entry(notebook.client, notebook.tickets, 1, FAIR)
@@ -200,39 +201,30 @@ async def test_sponsored_entry_that_would_lose_its_bond_needs_force(notebook):
     assert ticket.parameters_cid == compute_cid(FAIR)
 
 
-async def test_without_consent_a_project_with_a_goal_needs_a_dry_run_or_force(notebook):
+@pytest.mark.parametrize("notebook", [GOAL, None], indirect=True)
+async def test_without_a_sandbox_a_model_that_is_older_than_the_champion_needs_force(notebook):
     await notebook.add_rival()
     with pytest.raises(Invalid, match=r"dry-run 1 .*--force"):
-        await notebook.submit(BEST, score=never_score)
-    await notebook.submit(FAIR, score=never_score, force=True)
-    await notebook.market.certify(Verdict())
-    await dry_runs.try_model(notebook.client.reader, 1, BEST)
-    await notebook.submit(BEST, score=never_score)
-    assert await notebook.count_bonds() == 2
+        await notebook.submit(BEST, score=lack_sandbox)
+    await notebook.submit(BEST, score=never_score, force=True)
+    assert await notebook.count_bonds() == 1
 
 
-@pytest.mark.parametrize("notebook", [None], indirect=True)
-async def test_without_consent_an_older_project_only_warns_until_the_verdict_is_known(notebook):
-    await notebook.add_rival()
-    await notebook.submit(FAIR, score=never_score)
-    assert "dry-run 1" in notebook.output
-    await notebook.market.certify(Verdict(challenger_score=-5_000_000, gain_lower_bound=-5_000_000))
-    with pytest.raises(Invalid, match="was WORSE than the same champion"):
-        await notebook.submit(FAIR, score=never_score)
-
-
-async def test_unpaid_ticket_is_checked_again_when_it_is_resumed(notebook):
-    saved = await save_or_reuse_ticket(notebook.client, notebook.tickets, 1, compute_cid(FAIR), FAIR)
+async def test_unpaid_ticket_is_checked_again_when_it_is_resumed_unless_it_was_forced(notebook):
+    client, tickets = notebook.client, notebook.tickets
+    saved, forced = [await save_or_reuse_ticket(client, tickets, 1, compute_cid(model), model) for model in (FAIR, BAD)]
+    tickets.mark_forced(forced[1])
     await notebook.add_rival()
     with pytest.raises(Invalid, match="new champion"):
-        await resume_submission(notebook.client, notebook.tickets, *saved)
+        await resume_submission(client, tickets, *saved, score=predict(Outcome.WORSE))
     assert (await notebook.count_bonds(), saved[0].exists()) == (0, False)
+    await within(resume_submission(client, tickets, *forced, score=never_score))
+    assert await notebook.count_bonds() == 1
 
 
 async def test_hopeless_model_that_is_overtaken_in_the_queue_stays_private(notebook):
-    generate_data(notebook.folder, 8)
     await notebook.add_rival(wins=False)
-    await commit_model(notebook.client, notebook.tickets, 1, FAIR)
+    await commit_model(notebook.client, notebook.tickets, 1, FAIR, force=True)
     await notebook.market.certify(IMPROVED)
     await notebook.submit(FAIR)
     assert (await notebook.market.reader.fetch_submission(1, 2)).outcome is Outcome.UNREVEALED
@@ -240,28 +232,28 @@ async def test_hopeless_model_that_is_overtaken_in_the_queue_stays_private(noteb
         await notebook.market.artefacts.fetch(compute_cid(FAIR), max_bytes=1_000)
 
 
-async def test_copy_of_the_champion_gets_a_warning(notebook):
-    await notebook.submit(build_artefacts().parameters)
-    assert "already the champion" in notebook.output
+async def test_copy_of_the_champion_is_stopped(notebook):
+    with pytest.raises(Invalid, match="already the champion"):
+        await notebook.submit(build_artefacts().parameters, score=never_score)
 
 
 async def test_key_and_model_restore_a_submission_until_it_is_final(notebook):
     await notebook.add_rival(wins=False)
-    index = await commit_model(notebook.client, notebook.tickets, 1, BEST)
+    index = await commit_model(notebook.client, notebook.tickets, 1, BEST, force=True)
     await notebook.market.certify(Verdict())
     for _stage in ("committed", "revealed"):
         notebook.lose_machine()
-        first = await notebook.submit(BEST)
+        first = await notebook.submit(BEST, score=never_score)
         assert (first.index, await notebook.count_bonds()) == (index, 1)
     await notebook.market.certify(Verdict())
-    second = await notebook.submit(BEST)
+    second = await notebook.submit(BEST, score=predict(Outcome.IMPROVED))
     assert (second.index, second.ticket.salt != first.ticket.salt) == (index + 1, True)
 
 
 async def test_commit_from_long_ago_is_restored(market, tmp_path):
     await publish(market, replace(LINE_TERMS, reveal_blocks=200), artefacts=build_artefacts())
     client = open_with_key(market, ACCOUNTS[CONTRIBUTOR])
-    await commit_model(client, TicketFolder(tmp_path / "first"), 1, BEST)
+    await commit_model(client, TicketFolder(tmp_path / "first"), 1, BEST, force=True)
     await open_account(market, ACCOUNTS[OWNER]).market.commit(1, b"\1" * 32, value=LINE_TERMS.bond)
     await market.rpc.call("anvil_mine", hex(140))
     for machine in ("second", "third"):
@@ -269,7 +261,7 @@ async def test_commit_from_long_ago_is_restored(market, tmp_path):
 
 
 async def test_ticket_with_a_random_salt_still_works_and_is_not_paid_again(notebook):
-    await commit_model(replace(notebook.client, derive_salt=None), notebook.tickets, 1, BEST)
+    await commit_model(replace(notebook.client, derive_salt=None), notebook.tickets, 1, BEST, force=True)
     assert (await notebook.submit(BEST)).index == 1
     notebook.lose_machine()
     with pytest.raises(Invalid, match="submission watch 1 1"):
@@ -289,6 +281,6 @@ async def test_pulling_again_updates_the_champion_and_loses_no_file(notebook, is
     assert [(notebook.folder / name).read_bytes() for name in edited] == [b"mine", b"mine", GOOD]
     assert [path.read_bytes() for path in notebook.folder.glob("champion-*")] == [FAIR]
     with pytest.raises(Invalid, match="new champion"):
-        await notebook.submit(FAIR)
+        await notebook.submit(FAIR, score=lack_sandbox)
     with pytest.raises(Invalid, match="another project"):
         await pull_project(notebook.client.reader, await publish(notebook.market), notebook.folder)

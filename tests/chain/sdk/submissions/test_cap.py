@@ -7,6 +7,7 @@ import pytest
 
 from tests.kit.chain.accounts import open_account, publish
 from tests.kit.chain.market import ACCOUNTS, CONTRIBUTOR, ETHER, OWNER, Verdict, deploy_release, open_market
+from tests.kit.dry_runs import lack_sandbox
 from tests.kit.goals import write_report
 from tests.kit.line_project import GOAL, LINE_TERMS, build_artefacts, build_model, open_with_key
 from tests.kit.waiting import within
@@ -17,6 +18,7 @@ from zarathustra.core.project import RewardRule
 from zarathustra.sdk.audits.verdicts import check_evidence, collect_evidence
 from zarathustra.sdk.evaluation import dry_runs
 from zarathustra.sdk.projects.cap_warnings import fetch_contributor_warnings, fetch_owner_warnings
+from zarathustra.sdk.projects.champion_records import fetch_champion_record
 from zarathustra.sdk.publishing.owner import publish_project
 from zarathustra.sdk.submissions.contributor import commit, create_ticket, reveal
 from zarathustra.sdk.submissions.flow import commit_model, enter, find_ticket, resume_submission
@@ -113,10 +115,11 @@ async def test_unchecked_overtaken_model_stays_private_only_if_the_cap_is_used_u
     tickets = TicketFolder(tmp_path / "tickets")
     await open_project(market, measured=measured)
     await reveal_as_owner(market, 0.5)
+    (await fetch_champion_record(client.reader, 1)).save_dry_run(compute_cid(build_model(0.125)), Outcome.IMPROVED)
     index = await commit_model(client, tickets, 1, build_model(0.125))
     await market.certify(await build_verdict(market, 1, 0.5))
 
-    await within(resume_submission(client, tickets, *await find_ticket(client, tickets, 1, index)))
+    await within(resume_submission(client, tickets, *await find_ticket(client, tickets, 1, index), score=lack_sandbox))
 
     assert (await market.reader.fetch_submission(1, index)).outcome is outcome
 
@@ -144,7 +147,7 @@ async def test_no_bond_is_paid_if_a_win_during_the_command_halves_the_reward(mar
 async def test_submission_warns_of_a_noisy_test_without_running_it(market, client, tmp_path, spread, is_noisy):
     notices = []
     await open_project(market, spread=spread, terms=replace(CAPPED, reward_rate=10**12))
-    await commit_model(client, TicketFolder(tmp_path / "tickets"), 1, build_model(0.5), notices.append)
+    await commit_model(client, TicketFolder(tmp_path / "tickets"), 1, build_model(0.5), notices.append, force=True)
     assert any("The test is noisy" in notice.text for notice in notices) == is_noisy  # spread / √31 against 6 %
     assert await fetch_owner_warnings(client.reader, 1) == []
 

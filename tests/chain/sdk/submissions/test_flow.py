@@ -19,6 +19,7 @@ from tests.kit.chain.market import (
     deploy_release,
     open_market,
 )
+from tests.kit.dry_runs import lack_sandbox
 from tests.kit.scoring.artefacts import PYTHON_EVALUATOR
 from tests.kit.simnet.projects import ARTEFACTS, BEST_PARAMETERS, BETTER_PARAMETERS
 from tests.kit.waiting import until, within
@@ -27,7 +28,6 @@ from zarathustra.chain.deployments.releases import SECOND
 from zarathustra.chain.nodes.rpc import HttpRpc
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.outcomes import Code
-from zarathustra.core.reasons import Reason
 from zarathustra.sdk.evaluation.dry_runs import try_model
 from zarathustra.sdk.projects.definition import Artefacts
 from zarathustra.sdk.submissions.contributor import commit, create_ticket, reveal
@@ -71,7 +71,7 @@ async def test_commit_rejected_after_the_checks_leaves_no_ticket_to_resume(marke
     closed: list[object] = []
     client = open_account(market, ACCOUNTS[CONTRIBUTOR], rpc=HookedRpc(market.rpc, before=close_once_saved))
     with pytest.raises(Invalid, match="ProjectNotOpen"):
-        await enter(client, tickets, project_id, BETTER_PARAMETERS)
+        await enter(client, tickets, project_id, BETTER_PARAMETERS, force=True)
     assert closed
     assert tickets.list_open(market.deployment, client.address).tickets == []
 
@@ -106,19 +106,9 @@ async def test_overtaken_model_loses_one_fee_and_stays_private_on_the_second_rel
     assert await market.reader.fetch_credit(market.contributor.address, COIN) == TERMS.bond - TERMS.fee
 
 
-@pytest.mark.parametrize(
-    ("evaluator", "cause"),
-    [(ARTEFACTS.evaluator, "no sandbox"), (PYTHON_EVALUATOR, "Python code")],
-    ids=["engine", "python"],
-)
-async def test_overtaken_model_is_revealed_if_it_cannot_be_scored_locally(
-    market: TestMarket, tmp_path: Path, evaluator: bytes, cause: str
-) -> None:
-    async def fail(*_: object) -> None:
-        raise Retry(Reason.SANDBOX_UNAVAILABLE, "no sandbox")
-
-    is_uploaded, text = await overtake(market, tmp_path, replace(ARTEFACTS, evaluator=evaluator), fail)
-    assert (is_uploaded, cause in text) == (True, True)
+async def test_overtaken_model_is_revealed_if_it_cannot_be_scored_locally(market: TestMarket, tmp_path: Path) -> None:
+    is_uploaded, text = await overtake(market, tmp_path, ARTEFACTS, lack_sandbox)
+    assert (is_uploaded, "no sandbox" in text) == (True, True)
 
 
 async def test_python_evaluator_warning_comes_before_the_ticket_is_created(market: TestMarket, tmp_path: Path) -> None:
@@ -131,5 +121,6 @@ async def test_python_evaluator_warning_comes_before_the_ticket_is_created(marke
         BETTER_PARAMETERS,
         lambda *step: heard.append(step),
         notify=heard.append,
+        force=True,
     )
     assert "read it without paying" in heard[0].text

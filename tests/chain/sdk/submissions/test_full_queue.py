@@ -14,6 +14,7 @@ from zarathustra.cli.errors import describe_error
 from zarathustra.core.errors import Invalid
 from zarathustra.core.outcomes import Code
 from zarathustra.core.reasons import Reason
+from zarathustra.sdk.evaluation import dry_runs
 from zarathustra.sdk.submissions.contributor import commit, create_ticket, reveal
 from zarathustra.sdk.submissions.flow import enter
 from zarathustra.sdk.submissions.full_queue import WAITING
@@ -40,7 +41,7 @@ class Queue:
         await self.market.rpc.call("anvil_setBalance", "0x" + rival.address.hex(), hex(ETHER))
         await rival.market.commit(self.project_id, rival.address.ljust(32, b"\0"), value=TERMS.bond)
 
-    def submit(self, seconds):
+    def submit(self, seconds, *, force=True):
         def notify(notice):
             if notice == WAITING:
                 self.is_waiting.set()
@@ -50,7 +51,7 @@ class Queue:
                 self.committed.put_nowait(standing.index)
 
         entry = self.client, self.tickets, self.project_id, BETTER_PARAMETERS
-        return asyncio.create_task(enter(*entry, tell, notify=notify, queue_seconds=seconds))
+        return asyncio.create_task(enter(*entry, tell, notify=notify, queue_seconds=seconds, force=force))
 
     def list_tickets(self):
         return self.tickets.list_open(self.market.deployment, self.client.address).tickets
@@ -97,9 +98,10 @@ async def test_contributor_who_loses_the_last_slot_takes_the_next(queue, market)
     await asyncio.wait([submitting])
 
 
-async def test_model_that_is_overtaken_while_it_waits_pays_no_bond(queue, market):
+async def test_model_that_is_overtaken_while_it_waits_pays_no_bond(queue, market, monkeypatch):
+    monkeypatch.setattr(dry_runs, "MAX_DRAWINGS", 1)
     await queue.add_rival()
-    submitting = queue.submit(inf)
+    submitting = queue.submit(inf, force=False)
     await within(queue.is_waiting.wait())
 
     await market.certify(IMPROVED)

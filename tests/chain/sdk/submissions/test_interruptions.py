@@ -72,7 +72,7 @@ class Place:
 
 
 async def submit(place: Place, client: Client) -> None:
-    await enter(client, TicketFolder(place.folder / "tickets"), place.project_id, MODEL)
+    await enter(client, TicketFolder(place.folder / "tickets"), place.project_id, MODEL, force=True)
 
 
 async def pay_top_up(place: Place, client: Client) -> None:

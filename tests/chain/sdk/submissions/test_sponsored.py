@@ -52,7 +52,7 @@ class Scene:
     tickets: TicketFolder
 
     async def prepare(self) -> Ticket:
-        return await prepare_entry(self.author, self.tickets, self.project_id, load_artefacts().parameters)
+        return await prepare_entry(self.author, self.tickets, self.project_id, load_artefacts().parameters, force=True)
 
 
 @pytest_asyncio.fixture
@@ -107,7 +107,7 @@ async def test_sponsor_can_pay_for_more_pending_submissions_than_other_accounts(
     async def enter(number: int) -> SubmissionIndex:
         key = EcdsaSecretKey.from_int(0xBEEF + number)
         client = open_account(scene.market, key)
-        ticket = await prepare_entry(client, scene.tickets, scene.project_id, load_artefacts().parameters)
+        ticket = await prepare_entry(client, scene.tickets, scene.project_id, load_artefacts().parameters, force=True)
         return await pay_entry(scene.payer, sign_entry(key, ticket, scene.payer.address))
 
     for number in range(limits.max_pending_per_account):

@@ -171,7 +171,7 @@ class TestLibraries:
         assert "private" not in source
         assert "model.onnx" not in convert_champion(load_artefacts(tmp_path)).files
         zarathustra.load_champion(build_transformer("GPT2LMHeadModel", attn_implementation="eager"), tmp_path)
-        with pytest.warns(UserWarning, match="n_head=4"), pytest.warns(UserWarning, match="returns other outputs"):
+        with pytest.raises(zarathustra.Invalid, match=r"returns other outputs.*n_head=4"):
             zarathustra.load_champion(build_transformer("GPT2LMHeadModel", num_attention_heads=4), tmp_path)
 
     def test_card_of_an_adapter_refuses_a_base_with_more_layers(self, tmp_path):

@@ -8,7 +8,8 @@ from torch.utils._pytree import tree_leaves
 
 from tests.kit.research_modules import MODULES
 from zarathustra import to_torch
-from zarathustra.converters.modules import convert_module, load_weights
+from zarathustra.converters.modules import convert_module
+from zarathustra.converters.modules.loading import load_into
 from zarathustra.files.weights import encode_weights
 from zarathustra.formats.architecture import parse_architecture
 from zarathustra.formats.model_file import read_model
@@ -68,7 +69,7 @@ def test_module_is_trained_in_both_classes_and_loaded_back(name):
     raw, weights, base = convert_module(original, example)
     architecture = parse_architecture(raw)
     own, batch = MODULES[name](seed=1)
-    load_weights(own, raw, weights, base)
+    load_into(own, raw, weights, base)
     assert_operators_agree(original, batch, architecture, weights, base)
 
     expected, found = backpropagate(own, batch), backpropagate(to_torch(raw, weights, base), batch)
@@ -79,7 +80,7 @@ def test_module_is_trained_in_both_classes_and_loaded_back(name):
 
     equivalent = train(to_torch(raw, second, base), batch)
     third = encode_weights(equivalent.state_dict(), architecture, base)
-    load_weights(original, raw, third, base)
+    load_into(original, raw, third, base)
     assert_onnx_agrees(equivalent, batch, architecture, third, base)
     assert len({weights, second, third}) == 3
     assert_operators_agree(equivalent, batch, architecture, third, base)

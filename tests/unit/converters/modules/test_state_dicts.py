@@ -1,5 +1,6 @@
 """Checkpoints of an owner's module become weights files without guessing, and only fitting modules load them."""
 
+from copy import deepcopy
 from functools import cache
 
 import pytest
@@ -10,6 +11,7 @@ from torch import nn
 from tests.kit.research_modules import MODULES, Net, mlp
 from zarathustra import Invalid, build_module, encode_model, load_predictor, save_parameters, to_torch
 from zarathustra.converters.modules import convert_module, load_weights
+from zarathustra.converters.modules.loading import load_into
 from zarathustra.files.weights import encode_weights, fit_submission
 from zarathustra.formats.architecture import parse_architecture
 from zarathustra.formats.tensor_file import add_metadata
@@ -118,12 +120,18 @@ def test_another_class_is_refused_and_stays_unchanged(name, part, message):
     assert module.gain.item() == gain
 
 
-def test_class_with_another_activation_gets_a_warning():
-    module = MODULES[REGRESSOR]()[0]
+@pytest.mark.filterwarnings("error:the module has")
+def test_class_with_another_activation_is_refused_and_stays_unchanged_unless_it_is_forced():
+    module = MODULES[REGRESSOR](seed=1)[0]
     module.net[1] = nn.ReLU()
+    before = deepcopy(module.train().state_dict())
 
-    with pytest.warns(UserWarning, match="returns other outputs"):
-        load_weights(module, *convert(REGRESSOR))
+    with pytest.raises(Invalid, match=r"returns other outputs.*force=True"):
+        load_into(module, *convert(REGRESSOR))
+
+    torch.testing.assert_close(module.state_dict(), before, rtol=0, atol=0)
+    assert module.training
+    assert encode(REGRESSOR, load_into(module, *convert(REGRESSOR), force=True)) == convert(REGRESSOR)[1]
 
 
 @pytest.mark.filterwarnings("error:the module has")

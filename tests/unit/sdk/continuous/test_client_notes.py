@@ -15,8 +15,7 @@ from torch import nn
 
 from tests.kit.round_trips.models import Renaming, build_layers
 from zarathustra import Invalid, to_torch
-from zarathustra.converters.modules import load_weights
-from zarathustra.converters.modules.loading import list_differences
+from zarathustra.converters.modules.loading import list_differences, load_into, load_weights
 from zarathustra.files.adapters import describe_adapter, describe_first_adapter
 from zarathustra.files.saved_folders import read_layout
 from zarathustra.files.weights import encode_weights
@@ -90,17 +89,17 @@ def test_other_activation_is_noticed_behind_the_owners_call(call):
     champion = files._replace(weights=submit(files, Decoder(nn.SiLU)))
 
     for same in (Decoder(nn.SiLU), nn.ModuleDict({"net": Decoder(nn.SiLU).double()}), to_torch(*files)):
-        load_weights(same, *champion)
-    with pytest.warns(UserWarning, match="returns other outputs"):
-        load_weights(Decoder(nn.GELU), *champion)
+        load_into(same, *champion)
+    with pytest.raises(Invalid, match="returns other outputs"):
+        load_into(Decoder(nn.GELU), *champion)
 
 
 def test_other_activation_is_noticed_if_only_the_contributor_returns_a_cache():
     files = convert(nn.Sequential(OrderedDict(body=build_layers())))
 
-    load_weights(Decoder(nn.SiLU), *files)
-    with pytest.warns(UserWarning, match="returns other outputs"):
-        load_weights(Decoder(nn.GELU), *files)
+    load_into(Decoder(nn.SiLU), *files)
+    with pytest.raises(Invalid, match="returns other outputs"):
+        load_into(Decoder(nn.GELU), *files)
 
 
 def test_other_activation_is_noticed_if_a_padding_token_hides_it():
@@ -109,9 +108,9 @@ def test_other_activation_is_noticed_if_a_padding_token_hides_it():
 
     files = convert_with_notes(build(nn.SiLU), [torch.arange(9).reshape(3, 3)], method="", inputs=1)
 
-    load_weights(build(nn.SiLU), *files)
-    with pytest.warns(UserWarning, match="returns other outputs"):
-        load_weights(build(nn.GELU), *files)
+    load_into(build(nn.SiLU), *files)
+    with pytest.raises(Invalid, match="returns other outputs"):
+        load_into(build(nn.GELU), *files)
 
 
 @pytest.mark.parametrize("call", [None, lambda m, x: m(x).sum(1)])
@@ -121,9 +120,9 @@ def test_other_limit_is_noticed_although_the_example_does_not_reach_it(call):
 
     files = convert(build(6), call)
 
-    load_weights(build(6), *files)
-    with pytest.warns(UserWarning, match="returns other outputs"):
-        load_weights(build(9), *files)
+    load_into(build(6), *files)
+    with pytest.raises(Invalid, match="returns other outputs"):
+        load_into(build(9), *files)
 
 
 def test_argument_that_changes_no_output_gets_no_warning_even_if_the_base_lists_it():
@@ -140,7 +139,7 @@ def test_argument_that_changes_no_output_gets_no_warning_even_if_the_base_lists_
 
     assert json.loads(read_metadata(files.base)[CONFIGS_NOTE]) == [{}]
     for base in (files.base, earlier_base):
-        load_weights(loaded := Noisy(0.5), *files._replace(base=base))
+        load_into(loaded := Noisy(0.5), *files._replace(base=base))
         assert not list_differences(loaded, parse_architecture(files.architecture), files.weights, base)
 
 
@@ -150,7 +149,7 @@ def test_module_that_cannot_be_copied_is_loaded_and_reported_as_unchecked():
     locked.lock = threading.Lock()
 
     with pytest.warns(UserWarning, match="not compared .* cannot be copied"):
-        load_weights(locked, *files)
+        load_into(locked, *files)
 
     assert torch.equal(locked(X), owners(X))
 
@@ -172,7 +171,7 @@ def test_module_with_any_config_is_converted_described_and_loaded(config):
         return layer
 
     files = convert(owners := build())
-    load_weights(loaded := build(), *files)
+    load_into(loaded := build(), *files)
 
     assert torch.equal(loaded(X), owners(X))
     assert json.loads(read_metadata(files.base)[PROBES_NOTE])
@@ -199,7 +198,7 @@ def test_converted_module_computes_with_the_values_of_an_attribute_dict(kind):
     owners.config = kind(head=kind(gain=3.0))
 
     files = convert(owners)
-    load_weights(owners, *files)
+    load_into(owners, *files)
 
     assert torch.allclose(to_torch(*files)(X), owners(X), atol=1e-5)
     assert "Scaled" in find_source(owners)
@@ -229,7 +228,7 @@ def test_attention_kernels_that_differ_only_on_an_empty_mask_get_no_warning():
 
     files = convert_with_notes(Fused(4, 4), [X, torch.ones(3, 4, dtype=torch.int64)], method="", inputs=2)
 
-    load_weights(loaded := Attending(4, 4), *files)
+    load_into(loaded := Attending(4, 4), *files)
     assert not list_differences(loaded, parse_architecture(files.architecture), *files[1:])
 
 
@@ -248,10 +247,10 @@ def test_other_config_is_noticed_even_if_random_inputs_give_the_same_outputs():
 
     files = convert(build())
 
-    load_weights(build(dropout=0.1), *files)
-    load_weights(to_torch(*files), *files)
+    load_into(build(dropout=0.1), *files)
+    load_into(to_torch(*files), *files)
     with pytest.warns(UserWarning, match="has eps=1e-05 instead of 1e-06"):
-        load_weights(build(eps=1e-5), *files)
+        load_into(build(eps=1e-5), *files)
 
 
 def test_loading_drops_caches_and_keeps_the_mode():
@@ -271,7 +270,7 @@ def test_settings_of_every_inner_adapter_are_checked():
     assert json.loads(describe_first_adapter(owners))["lora_alpha"] == 8
     assert "adapter_config.json" not in read_metadata(files.base), "0.8.0 would export the whole module as an adapter"
     assert submit(files, nn.Sequential(owners)) == files.weights
-    for step in (partial(submit, files, other), partial(load_weights, other, *files)):
+    for step in (partial(submit, files, other), partial(load_into, other, *files)):
         with pytest.raises(Invalid, match="'lora_alpha': 8, but the project has 16"):
             step()
 
@@ -289,6 +288,18 @@ def test_folder_with_several_adapters_says_which_one_is_taken(tmp_path):
 
     (warning,) = printed
     assert warning.startswith('Taking the adapter "default"')
+
+
+def test_checkpoints_of_a_trainer_are_no_further_adapters(tmp_path):
+    files = convert(trained := Adapter(8))
+    trained.save_pretrained(tmp_path)
+    for name in ("checkpoint-500", "ref"):
+        Adapter(8).save_pretrained(tmp_path / name)
+
+    with print_warnings((printed := []).append):
+        assert submit(files, tmp_path) == files.weights
+
+    assert not printed
 
 
 def test_other_stages_of_a_sentence_transformer_are_reported(tmp_path):
@@ -362,13 +373,13 @@ def test_malformed_notes_are_ignored(text):
     base = add_metadata(files.base, dict.fromkeys([ADAPTERS_NOTE, CONFIGS_NOTE, LAYOUT_NOTE, PROBES_NOTE], text))
 
     assert read_layout(base) is None
-    load_weights(Decoder(nn.SiLU), *files._replace(base=base))
+    load_into(Decoder(nn.SiLU), *files._replace(base=base))
 
 
 def test_probe_cannot_pass_a_path_to_a_method(tmp_path):
     files = convert(Adapter(8), lambda m, x: m(x))
     probe = {"layer": "", "method": "save_pretrained", "arguments": [[str(tmp_path)], {"items": {}}], "outputs": {}}
 
-    load_weights(Adapter(8), *files._replace(base=add_metadata(files.base, {PROBES_NOTE: json.dumps([probe])})))
+    load_into(Adapter(8), *files._replace(base=add_metadata(files.base, {PROBES_NOTE: json.dumps([probe])})))
 
     assert not list(tmp_path.iterdir())

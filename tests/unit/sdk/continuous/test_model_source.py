@@ -69,5 +69,5 @@ def test_tensors_that_a_checkpoint_lacks_are_named(tied, tmp_path):
 
     with pytest.raises(Invalid, match=r"lacks .*`0\.bias`"):
         build_module(tied, tmp_path / "0.bias")
-    with pytest.warns(UserWarning, match=r"lacks `1\.bias`"):
+    with pytest.raises(Invalid, match=r"lacks `1\.bias`.*whole state dict"):
         build_module(tied, tmp_path / "1.bias")

@@ -50,7 +50,9 @@ class Collector:
 
     async def convert(self, work: object) -> bytes:
         """Return the entry that `submit` would make of a file, a table or a model. Bytes are an entry already."""
-        return work if isinstance(work, bytes) else (await convert_model(self.client.reader, self.project_id, work))[0]
+        if isinstance(work, bytes):
+            return work
+        return (await convert_model(self.client.reader, self.project_id, work, force=True))[0]
 
     async def score(self, entry: bytes) -> float:
         """Return an entry's test score, in the metric's unit and never clipped. Raises Invalid if it has none."""

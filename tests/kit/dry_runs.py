@@ -1,0 +1,22 @@
+"""Stand-ins for a submission's dry run, for tests that need no sandbox."""
+
+from zarathustra.core.errors import Retry
+from zarathustra.core.outcomes import Outcome
+from zarathustra.core.reasons import Reason
+from zarathustra.sdk.evaluation.dry_runs import Trial
+from zarathustra.sdk.submissions.champion_check import TryModel
+
+
+async def lack_sandbox(*_: object) -> Trial:
+    raise Retry(Reason.SANDBOX_UNAVAILABLE, "this is a laptop")
+
+
+async def never_score(*_: object) -> Trial:
+    raise AssertionError("no dry run is due")
+
+
+def predict(outcome: Outcome) -> TryModel:
+    async def score(*_: object) -> Trial:
+        return Trial(outcome, None, 0, 0, 0, 0, 0, 1, float(outcome is Outcome.IMPROVED), 1)
+
+    return score

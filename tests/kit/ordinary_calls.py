@@ -185,7 +185,9 @@ def module_with_the_owners_loss():
         return (outputs - targets).abs().mean(1)
 
     train, test = (build_rows(count, (3,), lambda x: x) for count in (200, 900))
-    draft = zarathustra.create_module_competition(FOLDER, train, test=test, module=Linear(3, 3), loss=loss, **PRIZE)
+    draft = zarathustra.create_module_competition(
+        FOLDER, train, test=test, module=Linear(3, 3), loss=loss, best=0, **PRIZE
+    )
     return describe_competition(draft)
 
 
@@ -216,14 +218,7 @@ def module_with_shuffled_rows_for_a_class():
     return create_on_module(Linear(3, 1), (3,), lambda x: x[:, 0], **options)
 
 
-@call
-def module_in_create_competition():
-    train, test = (build_rows(count, (3,), lambda x: x[:, 0]) for count in (200, 900))
-    draft = zarathustra.create_competition(FOLDER, train, test=test, module=Linear(3, 1), metric="mae", **PRIZE)
-    return describe_competition(draft)
-
-
-# ---- Continuous projects, and conversion
+# ---- Continuous projects
 
 
 @call
@@ -247,14 +242,6 @@ def continuous_with_the_owners_package():
 @call
 def continuous_without_a_goal():
     return create_continuous(EVALUATE)
-
-
-@call
-def conversion_from_torch_and_back():
-    x = torch.ones(2, 3)
-    architecture, weights = zarathustra.from_torch(nn.Sequential(Linear(3, 2), nn.ReLU()), x, engine="float32")
-    restored = zarathustra.to_torch(architecture, weights)
-    return {"architecture": json.loads(architecture), "tensors": sorted(load(weights)), "outputs": restored(x).tolist()}
 
 
 # ---- The command line

@@ -65,6 +65,7 @@ EXAMPLES = frozenset(
         "previous-network.json",
         "public/previous-network.json",
         "tokenizer.json",
+        "tokenizer_config.json",
         "brief.md",
         "compose.override.yaml",
         "zarathustra-secret.txt",

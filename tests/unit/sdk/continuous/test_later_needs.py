@@ -13,7 +13,7 @@ from zarathustra.sdk.continuous.packing.selection import Selection
 LIBRARIES = {
     "second": "def solve():\n    import third\n\ndef export():\n    import fourth\n",
     "third": "import uuid\n",
-    "fourth": "",
+    "fourth": "def rank():\n    import scipy, pytest\n",
 }
 OWN_FILES = {
     "lab/__init__.py": "",
@@ -36,7 +36,7 @@ def pack(tmp_path, monkeypatch):
     for path, text in files.items():
         (tmp_path / path).parent.mkdir(exist_ok=True)
         (tmp_path / path).write_text(text)
-    providers = {name: [name] for name in LIBRARIES}
+    providers = {name: [name] for name in (*LIBRARIES, "scipy", "pytest")}
     monkeypatch.setattr("zarathustra.sdk.continuous.packing.installed.packages_distributions", lambda: providers)
 
     def run(branch, rest=""):
@@ -46,7 +46,8 @@ def pack(tmp_path, monkeypatch):
             selection = Selection(["lab"], file.path)
             needs, _ = add_later_needs(file, selection, [], may_stub=True)
             warnings = check_unmet_needs(needs, file, selection)
-        return [name for name in LIBRARIES if f"{name}.py" in selection.files] + list(selection.stubs), warnings
+        usable = [name for name in (*LIBRARIES, "scipy", "pytest") if selection.provides(name)]
+        return [*usable, *selection.stubs], warnings
 
     return run
 
@@ -57,6 +58,7 @@ def pack(tmp_path, monkeypatch):
         ("import second", "", ["second"]),
         ("import second\nsecond.solve()", "", ["second", "third", "uuid"]),
         ("from second import solve as go", "", ["second", "third", "uuid"]),
+        ("import fourth\nfourth.rank()", "", ["fourth", "scipy"]),
         ("import lab.hard", "", ["third", "uuid"]),
         ("importlib.import_module('fourth')", "", ["fourth"]),
         ("importlib.import_module(f'lab.{level}')", "", ["third", "fourth", "uuid"]),

@@ -7,12 +7,14 @@ from typing import Final
 
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
+from zarathustra.formats.python_imports import is_scipy
 from zarathustra.scoring.owner_code.program import FILE_NAME
 from zarathustra.sdk.continuous.own_code import OwnFile
 from zarathustra.sdk.continuous.packing.reachable import Need, ReachableCode
 from zarathustra.sdk.continuous.packing.selection import Selection
 
 TIME_ZONES: Final = "tzdata"  # `zoneinfo` and dateutil load it by a computed name
+DEVELOPER_TOOLS: Final = frozenset({"pytest", "IPython", "pip", "setuptools", "sphinx"})
 
 
 def add_later_needs(
@@ -26,7 +28,7 @@ def add_later_needs(
         if need.is_file or selection.provides(need.name):
             continue
         is_lazy_in_library = need.context.is_in_function and not need.context.is_own
-        if is_lazy_in_library and selection.is_from_compiled_library(need.name):
+        if is_lazy_in_library and _is_useless_to_library(selection, need.name):
             continue
         # A function that imports a module will use it, but a file may import one only for its other functions.
         is_needed_to_load = not need.context.is_in_function and _exists(need.name)
@@ -40,6 +42,13 @@ def add_time_zones(evaluator: OwnFile, selection: Selection, paths: Iterable[str
     sources = [evaluator.source.encode(), *(selection.files[path] for path in paths)]
     uses_zones = any(b"import zoneinfo" in source or b"from zoneinfo import" in source for source in sources)
     return uses_zones and _try_to_add(selection, TIME_ZONES, may_stub=False)
+
+
+def _is_useless_to_library(selection: Selection, module: str) -> bool:
+    """Return whether a module that a library imports on demand could do nothing for it in a round."""
+    if is_scipy(module):
+        return False
+    return module.partition(".")[0] in DEVELOPER_TOOLS or selection.is_from_compiled_library(module)
 
 
 def _exists(module: str) -> bool:

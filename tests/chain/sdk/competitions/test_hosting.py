@@ -23,6 +23,7 @@ from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.outcomes import Code
 from zarathustra.core.reasons import Reason
 from zarathustra.formats.metadata import parse_metadata
+from zarathustra.gateways.project_uploads import ProjectUploads
 from zarathustra.runtime.http import serve_http
 from zarathustra.sdk.competitions.host.closing import close_project
 from zarathustra.sdk.competitions.host.hosting import release_test_set
@@ -146,6 +147,23 @@ async def test_test_set_is_neither_uploaded_early_nor_released_before_it_is_stor
             with pytest.raises(Retry, match="or the host loses the guaranteed prize"):
                 await release_test_set(replace(contest, upload_url=url).owner, contest.project_id, TEST_SET)
         assert not (await contest.fetch()).has_data
+
+
+async def test_release_succeeds_if_somebody_else_releases_during_the_upload(
+    contest: Contest, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    async def release_first(uploads: ProjectUploads, test_set: bytes) -> None:
+        monkeypatch.setattr(ProjectUploads, "put_test_set", put_test_set)
+        await put_test_set(uploads, test_set)
+        await release_test_set(contest.entrant(1), contest.project_id, test_set)
+
+    put_test_set = ProjectUploads.put_test_set
+    monkeypatch.setattr(ProjectUploads, "put_test_set", release_first)
+    await contest.warp((await contest.fetch()).release_from)
+
+    competition = await release_test_set(contest.owner, contest.project_id, TEST_SET)
+
+    assert (competition.phase, competition.details.checks) == (Phase.CHECKING, 1)
 
 
 async def test_own_node_replaces_the_upload_service_only_if_a_gateway_serves_the_file(

@@ -49,13 +49,17 @@ class Release:
         competition = await self._fetch()
         if competition.phase is Phase.CHECKING and await self._client.holdout.send_if_due("settle", self._project_id):
             competition = await self._fetch()
-        if competition.is_released or competition.phase is Phase.CHECKING:
+        if _is_submitted(competition):
             await self._store(is_public=True)
             return competition
         try:
             await self._validate(competition)
             await self._store_and_send(competition)
         except (Invalid, Retry) as error:
+            # A relayer that keeps the test set releases it at the same moment as a host who waits for the deadline.
+            if isinstance(error, Invalid) and _is_submitted(latest := await self._fetch()):
+                await self._store(is_public=True)
+                return latest
             if competition.details.guaranteed and competition.phase is Phase.AWAITING_TEST_SET:
                 until = format_date((await self._fetch()).details.release_until)
                 error.add_note(f"Release the test set by {until}, or the host loses the guaranteed prize.")
@@ -141,6 +145,11 @@ class Release:
 
     async def _fetch(self) -> Competition:
         return await self._client.reader.holdout.fetch_competition(self._project_id)
+
+
+def _is_submitted(competition: Competition) -> bool:
+    """Return whether somebody has released the test set, even if operators are still checking it."""
+    return competition.is_released or competition.phase is Phase.CHECKING
 
 
 def _explain_end(competition: Competition) -> str:

@@ -1,12 +1,14 @@
 """Founds a network on one server with release 0.8.0, upgrades it, adds the new market, and uses both markets.
 
-The old release only creates the stored state, and none of its programs runs after the upgrade. Each market gets a
-continuous project, a competition and a class. A second run continues where the first failed.
+The old release only creates the stored state, and none of its programs runs after the upgrade. Until then, all
+users run the old client too, because today's refuses the old relayer. Each market gets a continuous project, a
+competition and a class. A second run continues where the first failed.
 """
 
 import csv
 import json
 import os
+import shlex
 import subprocess
 import sys
 import urllib.request
@@ -38,7 +40,7 @@ from zarathustra.chain.contract_releases import MARKET_CONTRACTS
 from zarathustra.cli.running import act, read
 from zarathustra.core.events import Credited, RewardPaid, SubmissionSettled, Withdrawn
 from zarathustra.core.outcomes import Outcome
-from zarathustra.core.project import PROJECTS_OF_MARKET
+from zarathustra.core.project import PROJECTS_OF_MARKET, ProjectStatus
 from zarathustra.sdk.administration.private_chain import admit_account
 from zarathustra.sdk.administration.private_network import PrivateFolder
 from zarathustra.sdk.audits.verdicts import check_evidence, collect_evidence
@@ -84,7 +86,7 @@ class Upgrade:
         create_internet(self.folder, own_servers=())
         extract_release_0_8(self.old_code)
         self.server.folder.mkdir(parents=True)
-        for role in ("admin", "host", *TRADERS):
+        for role in ("admin", "host", "entrant", "student", *TRADERS):
             (home := self.folder / role).mkdir()
             (home / "password").write_text(role)
             save_ecdsa_keystore(home / "key.json", derive_key(role), role, cost=KeystoreCost.DEVELOPMENT)
@@ -173,7 +175,7 @@ class Upgrade:
 
     def grade_the_classes(self) -> None:
         for number in CLASSES:  # in the old class, this link is from before the upgrade
-            self._enter_class(number, student=1)
+            self._enter_class(self._type, number, student=1)
         self.outages.switch_off(until=self._fetch_competition(CLASSES[1]).release_from)
         for number in COMPETITIONS:
             self._type("host", f"zarathustra project release-test-set {number}")
@@ -225,19 +227,24 @@ class Upgrade:
         """Publish a competition and a class, and enter each for free."""
         (self.folder / "host" / "roster.csv").write_text("name\nStudent 1\nStudent 2\n")
         for number, option in ((competition, "--prize '1 ETH'"), (course, "--invited")):
-            _build_solution(number).to_csv(self.folder / "host" / "solution.csv", index=False)
-            options = f"--predictions --data files --solution solution.csv --metric auc --deadline 7d {option}"
+            _build_solution(number).to_csv(solution := self._locate_solution(number), index=False)
+            options = f"--predictions --data files --solution {solution} --metric auc --deadline 7d {option}"
             type_as("host", f"zarathustra project init p{number} {options} && zarathustra project publish p{number}")
         type_as("host", f"zarathustra project invite {course} --names roster.csv --output links-{course}.csv")
         for number in (competition, course):
-            _connect("host").project(number).wait_until_open()
+            self.outages.wait_for(lambda one=number: self._fetch_project(one).status is ProjectStatus.OPEN)
         wallet = _get_address(f"wallet {competition}")
-        _connect("entrant").project(competition).submit(_build_solution(competition), pay_to=f"0x{wallet.hex()}")
-        self._enter_class(course, student=0)
+        submit = f"zarathustra submission submit {competition} {self._locate_solution(competition)}"
+        type_as("entrant", f"{JOIN} && {submit} --pay-to 0x{wallet.hex()}")
+        self._enter_class(type_as, course, student=0)
 
-    def _enter_class(self, number: int, *, student: int) -> None:
+    def _enter_class(self, type_as: Callable[[str, str], str], number: int, *, student: int) -> None:
         link = self._read_table(f"links-{number}.csv")[student]["link"]
-        zarathustra.join(link, private=True).submit(_build_solution(number))
+        program = "import sys, zarathustra; zarathustra.join(sys.argv[1], private=True).submit(sys.argv[2])"
+        type_as("student", shlex.join(["python", "-c", program, link, str(self._locate_solution(number))]))
+
+    def _locate_solution(self, number: int) -> Path:
+        return self.folder / "host" / f"solution-{number}.csv"
 
     def _win_the_old_project(self, type_as: Callable[[str, str], str], loss: float) -> None:
         (self.folder / "early" / "model.safetensors").write_bytes(zarathustra.encode_model(cubic.train(loss)))

@@ -18,7 +18,7 @@ from zarathustra.converters.libraries.sklearn_code import ColumnMismatch
 from zarathustra.converters.loading import OnnxFile, list_members, load_model, summarize
 from zarathustra.converters.neural import convert_network, import_torch_converter, is_module, is_tabnet_estimator
 from zarathustra.converters.outputs import Adapted, Kind, Prediction, Wanted, adapt, average
-from zarathustra.converters.tabular.columns import Columns
+from zarathustra.converters.tabular.columns import DECLARE_TABLE, Columns
 from zarathustra.converters.tabular.names import are_default_names
 from zarathustra.converters.verification import Original, verify
 from zarathustra.core.errors import Invalid
@@ -35,7 +35,7 @@ from zarathustra.telemetry.activity import show_activity
 if TYPE_CHECKING:
     from zarathustra.converters.edits.fitted_table import FittedTable
 
-OVERRIDE: Final = "To go on all the same, pass `force=True` (--force)"
+OVERRIDE: Final = "To save or submit it all the same, pass `force=True` (--force)"
 CHOICE_ROWS: Final = 2048
 FEWER_TREES: Final = "Use fewer or shallower trees (n_estimators, max_depth, num_leaves)"
 SMALLER: Final = "Use a smaller model, such as one with fewer or narrower layers"
@@ -64,10 +64,11 @@ class _Project:
     wanted: Wanted
     fitted_on: "FittedTable | None"
     force: bool
+    needs_fitted_on: bool
     readings: dict[type, Reading] = field(default_factory=dict)
 
 
-def import_model(
+def import_model(  # noqa: PLR0913  (what is known of the project, and how strict to be)
     model: Any,
     architecture: OpenArchitecture,
     *,
@@ -77,6 +78,7 @@ def import_model(
     targets: Array | None = None,
     fitted_on: Any = None,
     force: bool = False,
+    needs_fitted_on: bool = False,
 ) -> bytes:
     """Convert a fitted model, or its file given as a path or bytes, to a project's model file, and verify the result.
 
@@ -93,7 +95,8 @@ def import_model(
     "inferred" is like the default, but warns if probabilities become logits.
 
     `fitted_on` is the table that was passed to `fit`, and needs all of the project's `rows`. If its columns were
-    edited, the model is refused, or with `force` there is a warning.
+    edited, or the model's own code loses over 1 % of the test rows to new texts, the model is refused, or with `force`
+    there is a warning. Without the table, signs of an edit give a warning, or with `needs_fitted_on` that refusal.
 
     Raises Invalid if the model is unsupported, does not fit the project, or predicts differently after the conversion.
     Warns if it has to guess how the model saw the data.
@@ -101,7 +104,8 @@ def import_model(
     members, weights = list_members(model)
     loaded = list(map(load_model, members))
     is_converted = any(isinstance(one, bytes) for one in loaded)
-    table = _load_fitted_table(fitted_on, bool(_get_columns(preprocessing)) and rows is not None and not is_converted)
+    is_table = bool(_get_columns(preprocessing)) and rows is not None
+    table = _load_fitted_table(fitted_on, is_table and not is_converted)
     if is_converted:
         require(len(loaded) == 1, "a file that is already converted cannot be averaged: pass the original model")
         _read_model_within_limits(architecture, loaded[0])
@@ -109,10 +113,8 @@ def import_model(
     target = getattr(preprocessing, "target", None)
     inferred: Wanted = target and ("logits" if target.classes else "values")
     wanted = (inferred or outputs) if outputs in (None, "inferred") else outputs
-    project, notes = (
-        _Project(architecture, preprocessing, _select_rows(rows, architecture), targets, wanted, table, force),
-        list[str](),
-    )
+    real, notes = _select_rows(rows, architecture), list[str]()
+    project = _Project(architecture, preprocessing, real, targets, wanted, table, force, needs_fitted_on and is_table)
     converted: list[tuple[list[Adapted], bytes]] = []
     with _silence_warnings(), show_activity(lambda: f"converting and checking: {len(converted)} of {len(loaded)} done"):
         for member in loaded:
@@ -159,7 +161,7 @@ def _convert_and_verify(model: Any, project: _Project, notes: list[str]) -> tupl
     adapted = [adapt(one, shape, project.wanted, labels, has_names=has_names, choose=choose) for one, shape in pairs]
     content = write_model({name: one.value for name, one in zip(architecture.outputs, adapted, strict=True)})
     verify(*_read_model_within_limits(architecture, content), original, adapted, real)
-    notes += original.columns.list_warnings(has_fitted_table=project.fitted_on is not None) if original.columns else ()
+    notes += _review_columns(project, original.columns) if original.columns else ()
     if project.wanted == "raw" and adapted[0].has_classes:
         adapted = [one.restore_probabilities() for one in adapted]
         content = write_model({name: one.value for name, one in zip(architecture.outputs, adapted, strict=True)})
@@ -178,9 +180,26 @@ def _compare_tables(project: _Project, columns: Columns | None, *, is_onnx: bool
     if project.fitted_on is None or columns is None:
         return []
     problem = project.fitted_on.describe_edits(columns, by_name=is_onnx or bool(columns.names))
-    if problem and not project.force:
-        raise Invalid(Reason.BAD_DATA, f"{problem}. {OVERRIDE}")
-    return [problem] if problem else []
+    return _refuse_unless_forced(project, [problem] if problem else [])
+
+
+def _review_columns(project: _Project, columns: Columns) -> list[str]:
+    """Return the warnings about a converted model of a table. Raises Invalid(BAD_DATA) for those that stop it."""
+    problems, doubts = list(columns.losses), []
+    if project.fitted_on is None:
+        signs = [*columns.list_doubts(), *columns.needs_categoricals]
+        doubts = [f"{'. Also, '.join(signs)}. {DECLARE_TABLE}"] if signs else []
+    elif project.fitted_on.has_strings:
+        problems += columns.needs_categoricals
+    if project.needs_fitted_on:
+        problems, doubts = [*problems, *doubts], []
+    return [*columns.warnings, *_refuse_unless_forced(project, problems), *doubts]
+
+
+def _refuse_unless_forced(project: _Project, problems: list[str]) -> list[str]:
+    if problems and not project.force:
+        raise Invalid(Reason.BAD_DATA, f"{problems[0]}. {OVERRIDE}")
+    return problems
 
 
 def _average(members: Sequence[Adapted], weights: Array, wanted: Wanted) -> Adapted:

@@ -2,6 +2,7 @@
 
 import re
 import warnings
+from contextlib import nullcontext
 from dataclasses import replace
 from fractions import Fraction
 from typing import Any
@@ -125,15 +126,18 @@ def test_code_that_skips_categoricals_is_reported_with_advice_that_works() -> No
     def fill_texts(x: Any) -> Any:
         return x.fillna(dict.fromkeys(x.select_dtypes(object), "pro"))[["plan"]] == "pro"
 
-    assert "'plan' depends on whether texts are strings or categoricals" in compute(fill_texts)[1].warnings[0]
+    assert "'plan' depends on whether texts are strings or categoricals" in compute(fill_texts)[1].needs_categoricals[0]
     (found,), columns = compute(lambda x: fill_texts(x.astype(dict.fromkeys(x.select_dtypes("category"), object))))
-    assert (found.tolist(), columns.warnings) == (list(TABLE.plan.fillna("pro") == "pro"), [])
+    assert (found.tolist(), columns.needs_categoricals) == (list(TABLE.plan.fillna("pro") == "pro"), [])
 
 
-def enter_cabins(code: Code) -> None:
-    """Enter a model for a table in which a fifth of the rows have a cabin of their own."""
-    rows = np.arange(PUBLIC)
-    cabins = pd.Categorical([f"{'ABC'[row % 3]}/{row if row % 5 == 0 else 1}" for row in rows])
+def list_cabins(step: int = 5) -> Any:
+    """Return a column in which one row of every `step` has a cabin of its own."""
+    return pd.Categorical([f"{'ABC'[row % 3]}/{row if row % step == 0 else 1}" for row in range(PUBLIC)])
+
+
+def enter_cabins(code: Code, step: int = 5) -> None:
+    cabins = list_cabins(step)
     model = fit(make_pipeline(FunctionTransformer(code), LGBMRegressor(**LIGHTGBM)), pd.DataFrame({"shop": cabins}))
     enter(
         model,
@@ -150,9 +154,40 @@ def enter_cabins(code: Code) -> None:
         lambda x: x.shop.isin(["A/1", "Z/9"]).to_frame("deck"),
     ],
 )
-def test_code_that_would_use_a_new_text_is_told_how_many_rows_that_costs(code: Code) -> None:
-    with pytest.warns(UserWarning, match=r"line \d+ .*column 'shop'.*'deck' on about 20.0% of the test rows"):
+def test_code_that_would_use_a_new_text_is_refused_with_the_share_of_rows(code: Code) -> None:
+    with pytest.raises(Invalid, match=r"line \d+ .*column 'shop'.*'deck' on about 20.0% of the test rows"):
         enter_cabins(code)
+
+
+def take_deck(x: Any) -> Any:
+    return x.shop.str[0].astype("category").to_frame("deck")
+
+
+def test_few_new_texts_give_only_a_warning() -> None:
+    with pytest.warns(UserWarning, match=r"about 0\.7% of the test rows"):
+        enter_cabins(take_deck, step=151)
+
+
+@pytest.mark.filterwarnings("error:.*no training row")
+def test_advice_on_new_texts_works() -> None:
+    with pytest.raises(Invalid) as refusal:
+        enter_cabins(take_deck)
+    outside, inside = re.findall("`((?:common|x) = .*?)`", refusal.value.message)
+    names = {"rows": pd.DataFrame({"shop": list_cabins()}), "take_deck": take_deck}
+    exec(f"{outside}\ndef fixed(x):\n    {inside}\n    return take_deck(x)", names)  # noqa: S102
+    enter_cabins(names["fixed"])
+
+
+@pytest.mark.parametrize("is_split_by_time", [True, False])
+def test_texts_that_drift_are_new_only_after_a_split_by_time(is_split_by_time: bool) -> None:
+    days = np.arange(PUBLIC) if is_split_by_time else np.random.default_rng(0).permutation(PUBLIC)
+    campaigns = pd.Categorical([f"{'ABC'[day // 30 % 3]}/{day // 30}" for day in days])
+    table = pd.DataFrame({"shop": campaigns, "sold": pd.to_datetime(days, unit="D")})
+    model = fit(make_pipeline(FunctionTransformer(take_deck), LGBMRegressor(**LIGHTGBM)), table)
+    sold = next(column for column in COLUMNS if column.name == "sold")
+    columns = (replace(COLUMNS[3], categories=tuple(campaigns.categories)), sold)
+    with pytest.raises(Invalid, match="no training row") if is_split_by_time else nullcontext():
+        enter(model, columns=columns, x=np.column_stack([campaigns.codes, days]).astype(np.float32))
 
 
 @pytest.mark.filterwarnings("error:.*no training row")

@@ -33,6 +33,8 @@ class FittedTable:
         if not (count := len(next(iter(self._columns.values()), ()))):
             raise Invalid(Reason.BAD_DATA, f"{WANTED}, but it is empty")
         index = np.asarray(getattr(source, "index", None))
+        dtypes = np.ravel(getattr(source, "dtypes", ()))
+        self.has_strings = any(str(dtype) in ("object", "str", "string") for dtype in dtypes)
         self._index = index.astype(np.int64) if index.dtype.kind in "iu" else np.arange(count)
 
     def describe_edits(self, columns: Columns, *, by_name: bool) -> str:

@@ -20,12 +20,10 @@ from zarathustra.formats.preprocessing import RawColumn, join_dates, locate_date
 MIN_GAP_SHARE: Final = 0.01  # a model that was fitted on some of the rows may not have met rarer gaps
 BATCH_ROWS: Final = 16_384
 USE_A_PIPELINE: Final = "put that step into a scikit-learn Pipeline, for example as a FunctionTransformer"
-
-
-def advise_on_edits(*, has_fitted_table: bool) -> str:
-    """Return the advice that follows a sign of edited columns."""
-    advice = f"If you edited a column before `fit`, {USE_A_PIPELINE}"
-    return advice if has_fitted_table else f"{advice}. To check, pass the table of `fit` as `fitted_on`"
+DECLARE_TABLE: Final = (
+    f"If you edited a column before `fit`, {USE_A_PIPELINE}. If not, pass the table of `fit` as `fitted_on` "
+    "(--fitted-on), which settles it"
+)
 
 
 class Columns:
@@ -59,6 +57,9 @@ class Columns:
         self.uncovered: list[Value] = []  # conditions for the rows beyond the stated limits of that code's conversion
         self.rounded: list[str] = []  # the lines of that code whose results may differ in their last digits
         self.warnings: list[str] = []
+        self.losses: list[str] = []  # what makes the converted model differ on a measured share of the test rows
+        self.needs_categoricals: list[str] = []  # the lines that are converted wrongly if they were fitted on strings
+        self._doubts: list[str] = []
         self._spelled: dict[int, Feature] = {}
         self._categories: dict[int, Sequence[Any]] = {}
         self.frame = self._build_frame()
@@ -212,7 +213,7 @@ class Columns:
         found = f"the model knows {format_first_values(extra)} for {self.describe(feature)}, which the project does not"
         if len(extra) > 1:
             advice = 'If one of them stands for missing values, call it "missing"'
-            self.warnings.append(f"{found}. It gets none of them, not even for a missing value. {advice}")
+            self._doubts.append(f"{found}. It gets none of them, not even for a missing value. {advice}")
             return np.nan
         self.warnings.append(f"{found}. It gets that category for a missing value")
         return extra[0]
@@ -242,16 +243,15 @@ class Columns:
         is_common = np.isnan(self.rows[:, index]).sum() > MIN_GAP_SHARE * len(self.rows)
         return self.clues.saw_gaps.get(index) is False and bool(is_common)
 
-    def list_warnings(self, *, has_fitted_table: bool = False) -> list[str]:
-        """Return the guesses and suspicions that the user should hear of."""
+    def list_doubts(self) -> list[str]:
+        """Return the signs that the table was edited before `fit`. An honest model can show them too."""
         numeric = [index for index, column in enumerate(self.described) if not column.categories]
         filled = [self.described[index].label for index in numeric if self._has_unseen_gaps(index)]
         why = f"the project has missing values in {format_first_values(filled)}, but the model was fitted without any"
-        found = [f"{why}. If you filled them before `fit`, {USE_A_PIPELINE}"] if filled else []
+        found = [why] if filled else []
         if idle := [self.described[at].label for at in numeric if self.clues.has_idle_splits(at, self.rows[:, at])]:
-            advice = advise_on_edits(has_fitted_table=has_fitted_table)
-            found.append(f"the trees split {format_first_values(idle)} outside the project's values. {advice}")
-        return list(dict.fromkeys([*self.warnings, *found]))
+            found.append(f"the trees split {format_first_values(idle)} outside the project's values")
+        return list(dict.fromkeys([*self._doubts, *found]))
 
     def build_table(self, rows: Array, read: Reading) -> Any:
         """Convert the project's encoded rows to the original model's input: an array, or a typed DataFrame."""

@@ -96,11 +96,11 @@ class Comparison:
         if len(rows := rows[is_kept][kept]):
             self._require_explained(rows, self.compute(rows), expected, "a row that the training set lacks")
 
-    def warn_of_text_dtypes(self) -> None:
-        """Warn of code that treats strings and categoricals differently, since no model records which it saw."""
+    def find_dtype_dependence(self) -> list[str]:
+        """Describe code that treats strings and categoricals differently, since no model records which it saw."""
         trace = self._trace
         if not trace.read:
-            return
+            return []
         inputs = self.decode(trace.runner.run(trace.columns.x))
         with suppress(Exception):  # code that works with one dtype only was fitted with that one
             names = list(inputs.select_dtypes("category"))
@@ -109,8 +109,8 @@ class Comparison:
             for position in np.flatnonzero(self.find_differences(ours, other).any(axis=0)).tolist():
                 if holds_numbers(other.iloc[:, position]) or not holds_numbers(ours.iloc[:, position]):
                     why = f"{ours.columns[position]!r} depends on whether texts are strings or categoricals"
-                    trace.warnings.append(f"{self.get_line(position)}: {why}. {CAST_INSIDE}")
-                    return
+                    return [f"{self.get_line(position)}: {why}. {CAST_INSIDE}"]
+        return []
 
     def decode(self, rows: Array) -> Table:
         """Return the code's input for encoded rows, as a DataFrame."""

@@ -1,8 +1,9 @@
-"""Warns of code that would make use of a text that no training row has, such as the deck of a new cabin.
+"""Finds code that would make use of a text that no training row has, such as the deck of a new cabin.
 
 A project encodes such a text as a missing value before any model sees it, so no conversion can be correct for it.
 """
 
+from collections.abc import Iterator
 from contextlib import suppress
 from typing import Final
 
@@ -17,9 +18,11 @@ from zarathustra.converters.tracing.symbols import TRACE, Choice, holds_numbers
 TRIED_ROWS: Final = 64
 MANY_CATEGORIES: Final = 32  # a column with more is unlikely to be complete, even if all of its texts repeat
 LATEST_SHARE: Final = 0.2
+MAX_NEW_SHARE: Final = 0.01  # of the test rows; code that loses more is refused
 
 
-def warn_of_new_texts(comparison: Comparison) -> None:
+def find_losses_on_new_texts(comparison: Comparison) -> Iterator[tuple[float, str]]:
+    """Yield the expected share of test rows and a description, for each column whose new texts the code would use."""
     trace = TRACE.get()
     for position, symbol in enumerate(comparison.given.symbols):
         if (
@@ -33,20 +36,29 @@ def warn_of_new_texts(comparison: Comparison) -> None:
             affected := _find_affected(comparison, position, symbol)
         ):
             amount = f"about {share:.1%}" if share >= 0.001 else "under 0.1%"
-            trace.warnings.append(
+            name = trace.columns.described[symbol.key.index].label
+            description = (
                 f"{comparison.get_line(affected[0])} depends on the text in {trace.columns.describe(symbol.key)}, "
                 "but a text that no training row has reaches the model as a missing value. That changes "
                 f"{format_first_values(comparison.usual.columns[affected])} on {amount} of the test rows, judging "
-                "by the training rows. To prepare the model, set the rarest texts to NaN before `fit`"
+                "by the training rows. Let the model learn that case: compute "
+                f"`common = rows[{name!r}].value_counts().loc[lambda n: n > 1].index` outside the function, and start "
+                f"it with `x = x.assign(**{{{name!r}: x[{name!r}].where(x[{name!r}].isin(common))}})`"
             )
+            yield share, description
 
 
 def _estimate_new_share(columns: Columns, index: int) -> float:
-    """Return the share of rows whose text occurs once (Good-Turing), or that of the latest rows with a new text."""
+    """Return the share of rows whose text occurs once (Good-Turing), or that of the latest rows with a new text.
+
+    The latest rows count only after a split by time, which is the only one that leaves the rows sorted by a date.
+    """
     codes = columns.rows[:, index]
     shares = [np.sum(np.unique(codes[~np.isnan(codes)], return_counts=True)[1] == 1) / len(codes)]
     for day in columns.dates:
-        earlier, latest = np.split(codes[np.argsort(columns.rows[:, day])], [int((1 - LATEST_SHARE) * len(codes))])
+        if not (np.diff(columns.rows[:, day]) >= 0).all():
+            continue
+        earlier, latest = np.split(codes, [int((1 - LATEST_SHARE) * len(codes))])
         shares.append(np.mean(~np.isin(latest, earlier) & ~np.isnan(latest)))
     return float(max(shares) if max(shares) > 2 * shares[0] else shares[0])  # less is no sign of a drift
 

@@ -110,7 +110,7 @@ class Trace:
 
     `read` collects the project's categorical columns and dates whose values or dtypes the function has looked at.
     `constants` are the numbers and lookup keys in its code, which make good test values, and `lines` describes the line
-    that computed each symbol. `warnings` and `uncovered` are added to those of `columns` if the attempt succeeds.
+    that computed each symbol. The lists are added to those of `columns` if the attempt succeeds.
     """
 
     columns: Columns
@@ -122,6 +122,8 @@ class Trace:
     operations: dict[Hashable, Any] = field(default_factory=dict)  # results that the paths of a function share
     loops: dict[int, Callable[[Any], Any]] = field(default_factory=dict)  # see `api.loops`
     warnings: list[str] = field(default_factory=list)
+    losses: list[str] = field(default_factory=list)
+    needs_categoricals: list[str] = field(default_factory=list)
     uncovered: list[Value] = field(default_factory=list)
     guarded: dict[tuple[Value, float], Value] = field(default_factory=dict)  # see `numbers.restrict_domain`
 

@@ -18,7 +18,7 @@ from zarathustra.converters.tracing.errors import (
 )
 from zarathustra.converters.tracing.frames import Form, is_fractional_days, is_text, to_feature, to_symbol
 from zarathustra.converters.tracing.interception import call_traced, intercept_libraries
-from zarathustra.converters.tracing.new_texts import warn_of_new_texts
+from zarathustra.converters.tracing.new_texts import MAX_NEW_SHARE, find_losses_on_new_texts
 from zarathustra.converters.tracing.rewrites import suggest_rewrite
 from zarathustra.converters.tracing.symbols import (
     TRACE,
@@ -75,6 +75,8 @@ def _trace_in_form(function: Callable[[Any], Any], frame: Frame, form: Form) -> 
     found = Frame(tuple(untouched.get(id(one)) or to_feature(one) for one in result.symbols), is_sparse)
     columns.rounded += filter(None, map(trace.lines.get, _list_rounded(result)))
     columns.warnings += trace.warnings
+    columns.losses += trace.losses
+    columns.needs_categoricals += trace.needs_categoricals
     columns.uncovered += trace.uncovered
     return found.uncast().widen().rename(None) if result.is_array else found.rename([one or 0 for one in result.names])
 
@@ -101,8 +103,10 @@ def _check(function: Callable[[Any], Any], given: Block, result: Block) -> Any:
     comparison = Comparison(function, given, result)
     comparison.check_training_rows()
     comparison.check_generated_rows()
-    comparison.warn_of_text_dtypes()
-    warn_of_new_texts(comparison)
+    trace = TRACE.get()
+    trace.needs_categoricals += comparison.find_dtype_dependence()
+    for share, description in find_losses_on_new_texts(comparison):
+        (trace.losses if share > MAX_NEW_SHARE else trace.warnings).append(description)
     return comparison.real
 
 

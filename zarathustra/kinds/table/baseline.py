@@ -88,7 +88,7 @@ class TableCandidates:
             return write_model({architecture.outputs[0]: constant})
         model = self._fit(name, rows)
         with warnings.catch_warnings(action="ignore", category=UserWarning):  # their advice is for a model's author
-            return import_model(model, architecture, rows=self._problem.inputs, preprocessing=self._table)
+            return import_model(model, architecture, rows=self._problem.inputs, preprocessing=self._table, force=True)
 
     def _fit(self, name: str, rows: Rows) -> Any:
         columns = range(len(self._targets))

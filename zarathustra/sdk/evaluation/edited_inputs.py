@@ -51,7 +51,7 @@ class Probe:
 
 
 def describe_suspicion(probe: Probe, columns: Sequence[RawColumn], *, work: int) -> str:
-    """Return a warning if the model seems to expect other inputs, or else "". `work` is its cost for one row."""
+    """Return a sentence if the model seems to expect other inputs, or else "". `work` is its cost for one row."""
     if (count := len(probe.x)) < MIN_ROWS:
         return ""
     errors, least = probe.compute_errors(probe.x), max(MIN_CORRELATION, 4 / count**0.5)

@@ -17,7 +17,7 @@ from zarathustra.converters.conversion import OVERRIDE
 from zarathustra.converters.graph.builder import Array
 from zarathustra.converters.outputs import MIN_PROBABILITY, compute_probabilities
 from zarathustra.converters.tabular.codes import PANDAS_MISSING
-from zarathustra.converters.tabular.columns import USE_A_PIPELINE, advise_on_edits
+from zarathustra.converters.tabular.columns import DECLARE_TABLE, USE_A_PIPELINE
 from zarathustra.core.errors import Invalid, escape
 from zarathustra.core.promotion import MIN_ROUNDS
 from zarathustra.core.reasons import Reason
@@ -135,11 +135,12 @@ def prepare_project(artefacts: Artefacts) -> tuple[OpenArchitecture, Evaluator]:
     return architecture, artefacts.spec.load_evaluator(artefacts.data, rounds)
 
 
-def check_labels(artefacts: Artefacts, model: bytes, *, has_fitted_table: bool = False) -> LabelCheck | None:
+def check_labels(artefacts: Artefacts, model: bytes, *, looks_for_edits: bool = False) -> LabelCheck | None:
     """Score a converted model on a project's training rows, beside `artefacts.parameters` if that is not empty.
 
     Returns None unless the project has an open architecture with one output, and rows on which its metric is defined.
-    `has_fitted_table` means that its author has passed `fitted_on`. Raises Invalid if the model is not valid.
+    With `looks_for_edits`, signs of an edited column are a problem too. That is for an author who could settle them
+    with `fitted_on`, and has not. Raises Invalid if the model is not valid.
     """
     if (rows := _load_rows(artefacts)) is None:
         return None
@@ -162,11 +163,12 @@ def check_labels(artefacts: Artefacts, model: bytes, *, has_fitted_table: bool =
     with np.errstate(all="ignore"):
         readings = list(_list_readings(rows, model, outputs, preprocessing))
     misreading = _find_misreading(rows, measure, readings, score, constant if is_useless else None)
-    problem = misreading or (USELESS if is_useless else "")
-    suspicion = "" if misreading else _suspect_edits(rows, model, preprocessing, work)
-    doubts = [f"{suspicion}. {advise_on_edits(has_fitted_table=has_fitted_table)}"] if suspicion else []
-    doubts += [HARD_LABELS] if _predicts_hard_labels(rows, outputs) else []
-    return LabelCheck(measure, len(outputs), score, baseline, constant, problem, ". Also, ".join(doubts))
+    problems = [USELESS] if is_useless else []
+    if looks_for_edits and not misreading and (sign := _suspect_edits(rows, model, preprocessing, work)):
+        problems.append(f"{sign}. {DECLARE_TABLE}")
+    problem = misreading or ". Also, ".join(problems)
+    suspicion = HARD_LABELS if _predicts_hard_labels(rows, outputs) else ""
+    return LabelCheck(measure, len(outputs), score, baseline, constant, problem, suspicion)
 
 
 def _predicts_hard_labels(rows: LabelledRows, outputs: Array) -> bool:

@@ -79,11 +79,15 @@ async def convert_and_check(
     if isinstance(architecture, OpenArchitecture):
         with suppress(Retry) if force else nullcontext():
             artefacts = await _fetch_artefacts(reader, project_id)
-    if fitted_on is not None:
-        if not isinstance(architecture, OpenArchitecture) or (artefacts and artefacts.spec.prediction_files):
+    looks_for_edits = False
+    if not isinstance(architecture, OpenArchitecture) or (artefacts and artefacts.spec.prediction_files):
+        if fitted_on is not None:
             raise Invalid(Reason.BAD_SETTING, "this project takes no fitted models, so leave out `fitted_on`")
-        if artefacts:
-            model = await asyncio.to_thread(_import_for_project, artefacts, architecture, model, fitted_on, force=force)
+    elif artefacts and (fitted_on is not None or not is_model_file(await asyncio.to_thread(_read_if_file, model))):
+        looks_for_edits = fitted_on is None
+        model = await asyncio.to_thread(
+            _import_for_project, artefacts, architecture, model, fitted_on, force=force, needs_fitted_on=True
+        )
     content, usage = await _convert(reader, project_id, model, architecture, artefacts, force=force)
     if artefacts is None or not artefacts.data or artefacts.spec.prediction_files:
         return CheckedModel(content, usage, None)
@@ -92,7 +96,7 @@ async def convert_and_check(
     with suppress(Retry, Invalid):  # the model to beat is only shown for comparison
         to_beat = await _fetch_model_to_beat(reader, project_id, artefacts)
         artefacts = Artefacts.from_spec(artefacts.spec, to_beat, data=artefacts.data)
-    check = await asyncio.to_thread(check_labels, artefacts, content, has_fitted_table=fitted_on is not None)
+    check = await asyncio.to_thread(check_labels, artefacts, content, looks_for_edits=looks_for_edits)
     return CheckedModel(content, usage, check)
 
 
@@ -117,7 +121,7 @@ async def _convert(
         artefacts = artefacts or await _fetch_artefacts(reader, project_id)
         if setup := artefacts.spec.prediction_files:
             return await _convert_predictions(reader, artefacts, architecture, setup, model), None
-        content = await asyncio.to_thread(_import_for_project, artefacts, architecture, model)
+        content = await asyncio.to_thread(_import_for_project, artefacts, architecture, model, force=force)
     return content, measure_usage(architecture, content)
 
 
@@ -217,7 +221,13 @@ async def _fetch_model_to_beat(reader: Reader, project_id: ProjectId, artefacts:
 
 
 def _import_for_project(
-    artefacts: Artefacts, architecture: OpenArchitecture, model: Any, fitted_on: Any = None, *, force: bool = False
+    artefacts: Artefacts,
+    architecture: OpenArchitecture,
+    model: Any,
+    fitted_on: Any = None,
+    *,
+    force: bool = False,
+    needs_fitted_on: bool = False,
 ) -> bytes:
     from zarathustra.converters import import_model
 
@@ -243,4 +253,5 @@ def _import_for_project(
         targets=targets,
         fitted_on=fitted_on,
         force=force,
+        needs_fitted_on=needs_fitted_on,
     )

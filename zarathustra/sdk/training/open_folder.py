@@ -7,6 +7,7 @@ from typing import Any, Final
 import numpy as np
 
 from zarathustra.converters import import_model
+from zarathustra.converters.loading import load_model
 from zarathustra.core.promotion import MIN_ROUNDS
 from zarathustra.core.types import Seed
 from zarathustra.files.user_files import write_file
@@ -58,7 +59,7 @@ class OpenFolder:
     def score(self, model: Any, rows: slice) -> str:
         """Return the project's metric for a model on these rows, such as "RMSE 612.3"."""
         chosen = self._rows.select(rows)
-        return self._measure.format_score(chosen.score(chosen.predict(self._convert_model(model))))
+        return self._measure.format_score(chosen.score(chosen.predict(self._convert_model(model, force=True))))
 
     def save(self, model: Any, name: str = MODEL, *, fitted_on: Any = None, force: bool = False) -> Path:
         """Convert a model, print its score on the training rows, write the file to submit, and return its path.
@@ -67,15 +68,19 @@ class OpenFolder:
             model: The model to convert.
             name: The name of the file in the project's folder.
             fitted_on: The table that you passed to `fit`, as a DataFrame, an array or a path. If you edited its
-                columns, the error names them, because the model would be scored on unedited ones.
-            force: Save the model even if it is no better than a constant, or was probably misread.
+                columns, the error names them, because the model would be scored on unedited ones. It is required
+                if the model shows signs of an edit.
+            force: Save the model even if it is no better than a constant, was probably misread, or would lose test
+                rows to texts that no training row has.
 
         Raises:
             Invalid: The model is unsupported, exceeds the project's limits, predicts differently after the conversion,
                 or fails the check against the labels or `fitted_on`.
         """
+        model = load_model(model)
         content = self._convert_model(model, fitted_on, force=force)
-        if check := check_labels(self._artefacts, content, has_fitted_table=fitted_on is not None):
+        looks_for_edits = fitted_on is None and not isinstance(model, bytes)  # a converted file takes no `fitted_on`
+        if check := check_labels(self._artefacts, content, looks_for_edits=looks_for_edits):
             check.report(force=force)
         return write_file(self._folder / name, content)
 
@@ -99,4 +104,5 @@ class OpenFolder:
             targets=self.targets,
             fitted_on=fitted_on,
             force=force,
+            needs_fitted_on=True,
         )

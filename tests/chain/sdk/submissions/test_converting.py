@@ -57,12 +57,14 @@ async def test_published_training_rows_check_the_table_of_fit_and_new_rows(
     size, noise = np.random.default_rng(0).uniform(10, 20, (2, 1000))
     hosted = await asyncio.to_thread(create, tmp_path, {"size": size, "y": 3 * size + noise})
     rows, model, table = hosted.public, tmp_path / "model.txt", tmp_path / "fitted.parquet"
-    LGBMRegressor(n_estimators=5, n_jobs=1, verbose=-1).fit(x := rows[["size"]] + 1, rows.y).booster_.save_model(model)
+    LGBMRegressor(n_estimators=5, n_jobs=1, verbose=-1).fit(x := rows[["size"]] + 5, rows.y).booster_.save_model(model)
     x.to_parquet(table)
     async with prepare_contest(market, tmp_path) as prepared:
         contest = await replace(prepared, artefacts=hosted.draft.artefacts, test_set=hosted.draft.test_set).publish()
         with pytest.raises(Invalid, match="other values in 'size'"):
             await prepare_model(contest.reader, contest.project_id, ModelFile(model, False, table), Steps(as_json=True))
+        with pytest.raises(Invalid, match=r"'size'.*`fitted_on`"):
+            await prepare_model(contest.reader, contest.project_id, ModelFile(model, False, None), Steps(as_json=True))
         with pytest.warns(UserWarning, match="'size'"):
             assert (await convert_and_check(contest.reader, contest.project_id, model, fitted_on=x, force=True)).check
         predictor = await fetch_predictor(contest.reader, contest.project_id)

@@ -119,11 +119,39 @@ def test_honest_model_is_saved_without_a_warning(folder: Path, tmp_path: Path, n
         (Ridge, {"age": lambda x: x.age + 15}, "too high on"),
     ],
 )
-def test_edit_is_suspected_without_the_table(folder: Path, build: Any, edits: dict[str, Any], message: str) -> None:
+def test_sign_of_an_edit_requires_the_table(folder: Path, build: Any, edits: dict[str, Any], message: str) -> None:
     rows, y = read(folder)
     model = build().fit(encode(rows)[["area", "age", "state"]].assign(**edits), y)
-    with pytest.warns(UserWarning, match=f"{message}.*fitted_on"):
-        OpenFolder(folder).save(model, force=True)
+    with pytest.raises(Invalid, match=f"{message}.*fitted_on"):
+        OpenFolder(folder).save(model)
+    assert OpenFolder(folder).save(model, "forced", force=True).exists()
+
+
+@pytest.mark.filterwarnings("error::UserWarning")
+def test_table_tells_dropped_gaps_from_filled_ones(folder: Path) -> None:
+    (rows, y), project = read(folder), OpenFolder(folder)
+    dropped, filled = rows.dropna(subset="lot size"), rows.fillna({"lot size": 2})
+    honest, edited = build_trees().fit(dropped, y[dropped.index]), build_trees().fit(filled, y)
+    for model in (honest, edited):
+        with pytest.raises(Invalid, match=r"missing values in 'lot size'.*`fitted_on`"):
+            project.save(model)
+    with pytest.raises(Invalid, match="other values in 'lot size'"):
+        project.save(edited, fitted_on=filled)
+    project.save(project.save(honest, fitted_on=dropped), "again")
+
+
+@pytest.mark.filterwarnings("error::UserWarning")
+def test_table_tells_whether_code_was_fitted_on_strings(folder: Path) -> None:
+    def fill_texts(x: Any) -> Any:
+        plan = x.fillna(dict.fromkeys(x.select_dtypes(object), "1"))["plan"]
+        return x[["area", "age"]].assign(is_first=plan == "1")
+
+    (rows, y), project = read(folder), OpenFolder(folder)
+    model, strings = make_pipeline(FunctionTransformer(fill_texts), build_trees()), rows.astype({"plan": object})
+    for table in (None, strings):
+        with pytest.raises(Invalid, match="strings or categoricals"):
+            project.save(model.fit(strings, y), fitted_on=table)
+    project.save(model.fit(rows, y), fitted_on=rows)
 
 
 def test_table_that_cannot_be_compared_is_refused(folder: Path) -> None:

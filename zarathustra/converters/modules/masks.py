@@ -24,7 +24,8 @@ from zarathustra.converters.graph.bounds import (
     move,
     propagate,
 )
-from zarathustra.converters.graph.builder import INPUT, Array, Node, Value, apply, sort_nodes
+from zarathustra.converters.graph.builder import INPUT, Array, Node, Value, sort_nodes
+from zarathustra.converters.modules.fusion import skip_reshapes
 from zarathustra.converters.onnx.attention import Readers
 from zarathustra.converters.onnx.optimization import apply_rule
 from zarathustra.converters.onnx.views import get_output
@@ -48,17 +49,18 @@ def harden_masks(outputs: Sequence[Value], dtypes: Mapping[str, str]) -> list[Va
     nodes = list(sort_nodes([node.sources[0] for node in softmaxes]))
     inputs = {node: _Scores(INPUT_BOUNDS[dtypes[node.input_id]], NOT_MASKED) for node in nodes if node.op == INPUT}
     masks = {
-        softmax: mask
+        skip_reshapes(node): (node.shape, mask)
         for node, scores in propagate(nodes, inputs, _follow)
         for softmax in softmaxes
         if softmax.sources[0] is node and (mask := _find_finite_mask(softmax, scores)) is not None
     }
 
     def harden(node: Node, _: Readers) -> Value | None:
+        """Replace the scores for all their readers, since torch also looks for rows without a finite one."""
         if node not in masks:
             return None
-        scores = where(masks[node], -np.inf, get_output(node.sources[0]))
-        return apply("Softmax", scores, tensors=None, **node.arguments)
+        shape, mask = masks[node]
+        return where(mask, -np.inf, get_output(node).reshape(shape))
 
     return apply_rule(list(outputs), harden) if masks else None
 

@@ -45,6 +45,29 @@ def test_family_is_proved_in_a_text_test_and_with_padding_in_a_competition(kit, 
     require_causality(pipeline, convert_pipeline(pipeline, rows, method=""), rows, None, None)
 
 
+@pytest.mark.slow
+def test_large_vocabulary_is_proved_through_the_loss(kit):
+    model = kit.build_family(range(2000), "gpt2", "eager")
+    rows = {"input_ids": IDS.numpy(), "labels": IDS.numpy()}
+    pipeline = Pipeline(model, next_token, ["input_ids"], ["labels"], None, has_keywords=True)
+    require_causality(pipeline, convert_pipeline(pipeline, rows, method=""), rows, None, None)
+
+
+@pytest.mark.slow
+@pytest.mark.usefixtures("kit")
+def test_decoder_of_t5_is_proved():
+    transformers = import_module("transformers")
+    sizes = {"vocab_size": 200, "d_model": 16, "d_kv": 8, "d_ff": 16, "num_layers": 1, "num_heads": 2}
+    model = transformers.T5ForConditionalGeneration(transformers.T5Config(**sizes)).eval()
+    rows = {"input_ids": IDS.flip(0).numpy(), "decoder_input_ids": IDS[:, :-1].numpy(), "labels": IDS[:, 1:].numpy()}
+
+    def loss(logits, labels):
+        return torch.nn.functional.cross_entropy(logits.mT, labels, reduction="none").mean(1)
+
+    pipeline = Pipeline(model, loss, ["input_ids", "decoder_input_ids"], ["labels"], None, has_keywords=True)
+    require_causality(pipeline, convert_pipeline(pipeline, rows, method=""), rows, None, None)
+
+
 def test_model_that_normalizes_over_the_text_is_not_proved(kit):
     model = kit.build_model(kit.build_tokenizer())
     model.transformer.ln_f.register_forward_hook(lambda _, __, hidden: hidden - hidden.mean(1, keepdim=True))

@@ -65,6 +65,7 @@ CAUSAL = {
     **{name: attention(mask) for name, mask in MASKS.items()},
     "sdpa": lambda m, x, *_: sdpa(x, is_causal=True),
     "sdpa with a finite mask": lambda m, x, *_: sdpa(x, attn_mask=HIDDEN * -1e9),
+    "sdpa with a position bias": lambda m, x, *_: sdpa(x, attn_mask=m.bias + HIDDEN * LOWEST),
     "sdpa with padding": lambda m, x, s, real: sdpa(x, attn_mask=(~HIDDEN & real.bool())[:, None]),
     "linear attention": lambda m, x, s, _: (s * VISIBLE) @ x,
     "running mean": lambda m, x, *_: x.cumsum(1) / torch.arange(1, LENGTH + 1)[:, None],

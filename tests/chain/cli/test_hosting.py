@@ -258,7 +258,8 @@ async def test_class_is_created_paid_for_and_joined_from_python(host: Host, tmp_
         student, [invitation] = open_api(tmp_path, "student").project(1), project.invite(["Ada"])
         for scale in (1, 1.1):
             model = LinearRegression().fit(rows, scale * rows["x"] ** 2)
-            assert student.submit(model, join=invitation.code, free=False, pay_to="0x" + "77" * 20).is_held
+            position = student.submit(model, fitted_on=rows, join=invitation.code, free=False, pay_to="0x" + "77" * 20)
+            assert position.is_held
         first, second = student.choose()
         assert student.choose([first]) == {first: True, second: False}
 

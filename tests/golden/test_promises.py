@@ -19,6 +19,7 @@ MODULE_ARGUMENTS = (
 REMOVED: dict[str, tuple[str, ...]] = {
     "`--private`": ("zarathustra * --private",),
     "`zarathustra run dropbox`": ("zarathustra run service dropbox",),
+    "`is_for_python`": ("api *is_for_python*",),
     "`from_torch`": ("zarathustra.from_torch", "api from_torch*"),
     "`from_adapted`": ("zarathustra.from_adapted", "api from_adapted*"),
     "`create_competition(module=…)`": tuple(f"api create_competition({name})*" for name in MODULE_ARGUMENTS),

@@ -17,6 +17,7 @@ from typing import Final
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 
+WRAPPER_HEADING: Final = "# --- Added by zarathustra.create_continuous."  # follows the owner's own code
 MAX_SCALE: Final = 1e30  # an owner can publish any scale, and a huge one would overflow
 MAX_REPEATS: Final = 100_000  # each repetition calls the model
 _LINE: Final = re.compile(rb"^ZARATHUSTRA_SCORE = (\{[^\r\n{}]{1,400}\})", re.MULTILINE)

@@ -11,7 +11,7 @@ from dataclasses import dataclass, field
 from textwrap import indent
 from typing import Final
 
-from zarathustra.formats.score_scale import ScoreScale
+from zarathustra.formats.score_scale import WRAPPER_HEADING, ScoreScale
 from zarathustra.formats.versions import GOAL_DECLARATION, PACKAGES_DECLARATION
 from zarathustra.sdk.continuous.own_code import OwnFile, Repetition
 from zarathustra.sdk.continuous.own_source import embed_source
@@ -22,7 +22,7 @@ SCALED_LOSSES: Final = "_scaled_losses"  # clients call this function too, for t
 WRAPPER: Final = '''
 
 
-# --- Added by zarathustra.create_continuous. Operators read these settings, and call the last function. ---
+{heading} Operators read these settings, and call the last function. ---
 ZARATHUSTRA_SCORE = {scale}
 _globals_of_owner = globals().copy()
 {settings}
@@ -96,6 +96,7 @@ def write_evaluator(evaluator: OwnFile, wrapper: Wrapper) -> bytes:
     declaration = PACKAGES_DECLARATION if wrapper.packed_data else GOAL_DECLARATION
     parameters, data = (["model", "rng", "data"], ", data") if evaluator.data else (["model", "rng"], "")
     added = WRAPPER.format(
+        heading=WRAPPER_HEADING,
         scale=_write_scale(wrapper),
         settings=_write_settings(wrapper.settings, wrapper.packed_data or evaluator.data),
         restorer=_write_restorer(evaluator),

@@ -1,6 +1,6 @@
 """Finds an account's open projects that a new one would duplicate, so that one model could win both.
 
-Only the chain is read, so this also holds on another machine.
+Only published data is read, so this also holds on another machine.
 """
 
 from collections.abc import AsyncIterator
@@ -12,7 +12,10 @@ from zarathustra.core.errors import ZarathustraError
 from zarathustra.core.project import ProjectParams
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import ZERO_ADDRESS, Address, BlockNumber, ProjectId
+from zarathustra.formats.limits import MAX_EVALUATOR_BYTES
 from zarathustra.formats.metadata import declare_counting
+from zarathustra.formats.named_file import find_named_cid
+from zarathustra.formats.score_scale import WRAPPER_HEADING, find_score_scale
 from zarathustra.sdk.competitions.test_set_copies import compute_seal
 from zarathustra.sdk.network.client import Reader
 from zarathustra.sdk.projects.objections import Objector
@@ -24,7 +27,7 @@ from zarathustra.store.unixfs import compute_cid
 
 @dataclass(frozen=True)
 class Twin:
-    """An open project with a new one's architecture and evaluator, which names the data.
+    """An open project with a new one's architecture, test and data.
 
     `is_identical` means that its other files and its terms are the same too, apart from its remaining time.
     """
@@ -43,7 +46,7 @@ def object_to_twin(twin: Twin, objector: Objector) -> None:
     """Refuse to open a second project beside a twin, unless that is forced."""
     objector.object_to(
         Reason.BAD_ARGUMENT,
-        f"Your project {twin.project_id} is open and has the same architecture, evaluator and data, so one model "
+        f"Your project {twin.project_id} is open and has the same architecture, test and data, so one model "
         f"could win both. Add to its reward with `zarathustra project top-up {twin.project_id}`, or end it first with "
         f"`zarathustra project close {twin.project_id}` (`project.close()` in Python).",
     )
@@ -73,13 +76,31 @@ async def _compare(
     except ZarathustraError:  # the node has pruned its logs, but the contract stores a hash of the test
         is_same_test = stored.terms_hash == terms_hash(wanted) and not project.test_set
         return Twin(project_id, is_identical=False) if is_same_test else None
-    if (params.architecture_cid, params.evaluator_cid) != (wanted.architecture_cid, wanted.evaluator_cid):
+    if params.architecture_cid != wanted.architecture_cid:
         return None
+    if params.evaluator_cid != wanted.evaluator_cid:
+        if not project.spec.has_own_module or project.spec.is_competition:
+            return None
+        evaluator = await reader.artefacts.fetch(params.evaluator_cid, max_bytes=MAX_EVALUATOR_BYTES)
+        is_same_test = _identify_test(evaluator) == _identify_test(project.artefacts.evaluator)
+        return Twin(project_id, is_identical=False) if is_same_test else None
     has_same_params = params == replace(wanted, open_until=params.open_until)
     if project.test_set:
         return await _compare_competition(reader, project_id, project, has_same_params=has_same_params)
     gate = await reader.market.find_gate(project_id)
     return Twin(project_id, has_same_params and (gate.gate if gate else ZERO_ADDRESS) == project.terms.gate)
+
+
+def _identify_test(evaluator: bytes) -> tuple[object, ...]:
+    """Return the owner's own code, data, metric and direction.
+
+    The wrapper does not count. Its scale and repetitions are measured, so a second creation can change them.
+    """
+    scale = find_score_scale(evaluator)
+    if scale is None:
+        return (evaluator,)
+    own_code = evaluator.rsplit(WRAPPER_HEADING.encode(), 1)[0]
+    return own_code, find_named_cid(evaluator), scale.name, scale.scale < 0
 
 
 async def _compare_competition(

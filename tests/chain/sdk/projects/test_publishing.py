@@ -34,6 +34,8 @@ from zarathustra.sdk.publishing import flow, measurements, owner
 from zarathustra.sdk.publishing.checking import check_contents, run_checks
 from zarathustra.sdk.publishing.flow import publish_folder
 from zarathustra.sdk.publishing.folders import NO_GOAL, load_project
+from zarathustra.sdk.publishing.owner import publish_project
+from zarathustra.sdk.publishing.twins import Twin, find_twin
 
 pytest_plugins = ["tests.kit.chain.anvil_fixture"]
 
@@ -101,6 +103,23 @@ async def test_repeated_publish_returns_the_open_project_also_on_another_machine
     monkeypatch.setattr(MarketReader, "fetch_project", lack_logs)
     with pytest.raises(Invalid, match="project 4 is open"):
         await publish_folder(client, square)
+
+
+@pytest.mark.parametrize(
+    ("old", "new", "is_twin"),
+    [('"scale": 10.0', '"scale": 100.0', True), ('"name": "MAE"', '"name": "MSE"', False), ("1.0]", "2.0]", False)],
+    ids=["measured again", "another metric", "another test"],
+)
+async def test_second_creation_of_the_same_test_is_a_twin(market, client, tmp_path, old, new, is_twin):
+    folder = write_project_without_a_goal(tmp_path / "saved")
+    await publish_project(client, load_project(folder).artefacts, load_project(folder).terms)
+    source = (folder / "evaluator.py").read_text()
+    assert old in source
+    (folder / "evaluator.py").write_text(source.replace(old, new))
+
+    twin = await find_twin(client.reader, client.address, load_project(folder))
+
+    assert twin == (Twin(1, is_identical=False) if is_twin else None)
 
 
 async def test_repeated_competition_is_returned_with_the_warnings_of_its_creation(market, tmp_path, logged):

@@ -45,7 +45,7 @@ async def test_api_publishes_commits_reveals_and_pays_inside_a_running_event_loo
         architecture = (entry.pull_to("entry") / "architecture.json").read_bytes()
         model = load(build_random_parameters(architecture, seed=7))
 
-        submission = entry.commit(model)
+        submission = entry.commit(model, force=True)  # random weights, which the stand-in operators approve
         assert entry.commit(model) == submission
         assert submission.progress.submission.status is SubmissionStatus.COMMITTED
         assert contributor.withdraw() == 0

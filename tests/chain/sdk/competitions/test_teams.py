@@ -101,7 +101,7 @@ async def test_overtaken_teammate_still_leaves_its_entry(machines, monkeypatch):
 
 async def test_overlapping_commands_of_one_machine_keep_each_others_wishes(machines, monkeypatch):
     machine = machines[0]
-    interleave(monkeypatch, registration, "_can_encrypt", machine.enter(0, GOOD, is_private=True, **PAY_TO))
+    interleave(monkeypatch, registration, "fetch_release_key", machine.enter(0, GOOD, is_private=True, **PAY_TO))
     await machine.enter(0, BEST, **PAY_TO)
     saved = open_preferences(machine).load()
     assert (saved.encrypted, saved.private) == ((compute_cid(GOOD), compute_cid(BEST)), (compute_cid(GOOD),))

@@ -140,9 +140,10 @@ def test_policy_without_its_statistics_is_refused(owner, normalized, convert):
         convert(normalized, owner.policy.state_dict())
 
 
-def test_other_activation_gets_a_warning(kit, make, plain, convert):
+def test_other_activation_is_refused(kit, make, plain, convert):
     model = kit.build_model("PPO", make, policy_kwargs={"activation_fn": torch.nn.ReLU}).learn(32)
-    assert "other outputs" in convert(plain, model)[1][0]
+    with pytest.raises(Invalid, match="other outputs"):
+        convert(plain, model)
 
 
 @pytest.mark.parametrize(

@@ -16,7 +16,7 @@ SMALL_IMAGE = {"float32", "exact"}
         (SMALL_IMAGE, "cuda", Reason.NO_TORCH, "torch"),
         ({*SMALL_IMAGE, "cpu"}, "cuda", Reason.NO_GPU, "a GPU"),
         (SMALL_IMAGE, "float32-large", Reason.TOO_LARGE, "LARGE=true"),
-        ({"exact", "exact-large"}, "float32-large", Reason.BAD_FORMAT, "release 0.3.0"),
+        ({"exact", "exact-large"}, "float32-large", Reason.BAD_FORMAT, "a CPU with AVX2 or NEON"),
         (SMALL_IMAGE, "exact-2", Reason.BAD_FORMAT, "a newer release"),
     ],
 )

@@ -22,7 +22,8 @@ def test_hidden_row_count_stays_within_the_limits(rows: int, share: float, hidde
 
 
 @pytest.mark.parametrize(
-    "rows, share, why", [(600, 0.9, "at least 700"), (900, 0.3, "--holdout 0.56"), (2_000, 0.95, "leaves 100 rows")]
+    "rows, share, why",
+    [(600, 0.9, "at least 700"), (900, 0.3, r"--holdout\) to 0.56"), (2_000, 0.95, "leaves 100 rows")],
 )
 def test_split_with_too_few_rows_on_one_side_is_rejected(rows: int, share: float, why: str) -> None:
     with pytest.raises(Invalid, match=why):

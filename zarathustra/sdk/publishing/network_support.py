@@ -21,6 +21,7 @@ from zarathustra.sdk.network.config import Network
 from zarathustra.sdk.projects.definition import Artefacts, Terms
 from zarathustra.sdk.projects.uploads import require_operator_uploads, require_upload_format
 from zarathustra.starter_kit.prize import ANY_GAIN
+from zarathustra.system.manual import link_pages
 
 CUDA_TOLERANCE: Final = Micro(10)  # GPU models use different kernels, so their scores differ slightly
 REFRESH: Final = "then save the new network file with `zarathustra network add`"
@@ -79,7 +80,8 @@ def _validate_contracts(release: Release, artefacts: Artefacts, terms: Terms, *,
     }
     if feature := next((name for name, is_lacking in lacking.items() if is_lacking), None):
         why = f"this network's contracts ({release.name}) do not support {feature}"
-        cure = f"Ask its administrator to add the new market, as docs/older-releases.md describes; {REFRESH}"
+        page = link_pages("docs/older-releases.md#add-the-new-market")
+        cure = f"Ask its administrator to add the new market, as {page} describes; {REFRESH}"
         if _lacks_cap(release, terms) and terms.allow_uncapped:
             cure += ". With `force` (--force), the project is published without the cap, and its pool can be drained"
         raise Invalid(Reason.EARLIER_CONTRACTS, f"{why}. {cure}")

@@ -41,7 +41,7 @@ from zarathustra.store.unixfs import compute_cid
 ROWS, SHORT = 600, 30  # of a competition, and of the many variants of its file
 PUBLIC_INPUTS = save({"x": np.arange(64)[::-1, None] * 7})
 DEFERRED = "use the command line"
-FLAG_ADVICE = re.compile(r", or --drop.*|, or leave both out.*|(?<=two meanings).*")  # the page has no flags
+FLAG_ADVICE = re.compile(r", or leave (a column|both) out.*|(?<=two meanings).*")  # the page has no flags
 
 RANDOM = np.random.default_rng(0)
 NUMBERS, CHANCES = RANDOM.normal(size=ROWS) * 1e3, RANDOM.random(ROWS)

@@ -17,6 +17,7 @@ from zarathustra.files.weights import fit_parameters
 from zarathustra.kinds.scripts import build_training_files
 from zarathustra.scoring.jobs import ScoringJob
 from zarathustra.sdk.projects.folder import ARCHITECTURE, BASE, INITIAL, load_artefacts
+from zarathustra.sdk.publishing.folders import load_project
 from zarathustra.sdk.publishing.owner import check_artefacts
 from zarathustra.sdk.templates.folders import create_project
 
@@ -33,6 +34,7 @@ def test_pulled_script_and_original_module_both_train_a_better_model(tmp_path: P
     write_project(tmp_path, module, torch.zeros(1, 1))
     files = load_artefacts(tmp_path)
     check_artefacts(files, rounds=16)
+    assert not load_project(tmp_path).lacks_goal  # only `create_continuous` needs one
 
     def score(weights: bytes) -> int:
         return mean_score(

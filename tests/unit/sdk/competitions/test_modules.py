@@ -133,7 +133,7 @@ def test_loss_needs_a_direction_which_best_implies(tmp_path):
 def test_known_validation_rows_and_a_replaced_baseline_get_warnings(tmp_path):
     draft = create(tmp_path / "p", validation=select_rows(TRAIN, slice(40)))
     assert draft.warnings[0].startswith("40 validation rows repeat")
-    assert check_project(tmp_path / "p").warnings == []
+    assert check_project(tmp_path / "p").warnings == list(draft.warnings)
     weights = encode_weights(Classifier(1.5).state_dict(), draft.artefacts.spec.architecture)
     (tmp_path / "p" / "initial.safetensors").write_bytes(weights)
     assert "If you have replaced it" in check_project(tmp_path / "p").warnings[0]

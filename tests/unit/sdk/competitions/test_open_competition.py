@@ -27,9 +27,9 @@ from zarathustra.scoring.engines import build_graph
 from zarathustra.sdk.competitions.creating.creation import Draft, Options, build_competition
 from zarathustra.sdk.competitions.creating.next_round import FinishedRound, init_next_round
 from zarathustra.sdk.evaluation.holdout import score_test_set
-from zarathustra.sdk.evaluation.preflight import run_competition_preflight
 from zarathustra.sdk.evaluation.probes import build_invalid_probes, build_probes
 from zarathustra.sdk.inference.loading import load_predictor
+from zarathustra.sdk.publishing.checking import check_contents
 from zarathustra.sdk.publishing.folders import load_project
 from zarathustra.sdk.templates.folders import create_project, write_competition
 
@@ -146,7 +146,7 @@ async def test_manually_raised_work_limit_requires_more_attempt_blocks(folder: P
     path.write_text(json.dumps({**json.loads(path.read_text()), "max_work": 1_400_000_000}))
     local = load_project(folder)
     with pytest.raises(Invalid, match="attempt_blocks"):
-        await run_competition_preflight(local.artefacts, local.terms, local.test_set)
+        await check_contents(local, block_seconds=12)
 
 
 def test_next_round_adds_codes_for_new_categories_and_keeps_old_codes(draft: Draft, tmp_path: Path) -> None:

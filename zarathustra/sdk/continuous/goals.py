@@ -5,7 +5,7 @@ The scale affects prices and thresholds. It never decides which of two models is
 
 from dataclasses import dataclass
 from decimal import Decimal
-from math import ceil, copysign, isfinite
+from math import ceil, copysign, isfinite, sqrt
 from typing import Final
 
 import numpy as np
@@ -160,11 +160,11 @@ def _check_resolution(baseline: Baseline, best: float, goal: float, batch_rounds
             f"At the goal, a test batch has only about {distance / one_error:.2g} errors, so better models will often "
             f"miss. Use {needed:,} samples in each round instead of {baseline.samples:,}, or choose an easier goal."
         ]
-    if distance < (noise := _measure_noise(baseline, best)):
+    if distance < (noise := _estimate_perfect_noise(baseline, best)):
         return [
-            f"Samples can beat `best`, and a round's mean varies by {noise:.2g}, which is more than the goal's "
-            "distance from `best`. Near the goal, rewards will be erratic and operators may disagree. Use more "
-            f"samples, or a goal of {suggest_goal(baseline, best, batch_rounds)!r}."
+            f"Samples can beat `best`, so even a perfect model's rounds may vary by {noise:.2g}, which is more than "
+            "the goal's distance from `best`. Near the goal, rewards will be erratic and operators may disagree. Use "
+            f"more samples, or a goal of {suggest_goal(baseline, best, batch_rounds)!r}."
         ]
     return []
 
@@ -173,6 +173,18 @@ def _measure_noise(baseline: Baseline, best: float) -> float:
     """Return the rounds' standard deviation if samples can beat `best`, as even a perfect model then varies; else 0."""
     lowest, highest = baseline.extremes
     return float(baseline.means.std()) if lowest < best < highest else 0.0
+
+
+def _estimate_perfect_noise(baseline: Baseline, best: float) -> float:
+    """Estimate the standard deviation of a perfect model's rounds, which is small if noise shrinks with the error.
+
+    A perfect model's samples scatter around `best`, by at most about as far as the luckiest sample has passed it.
+    """
+    lowest, highest = baseline.extremes
+    overshoot = best - lowest if baseline.mean > best else highest - best
+    has_only_means = len(baseline.values) == len(baseline.means)
+    noise = _measure_noise(baseline, best)
+    return noise if has_only_means else min(noise, overshoot / sqrt(baseline.samples))
 
 
 def _measure_one_error(baseline: Baseline, best: float) -> float:

@@ -36,14 +36,8 @@ def describe_scoring(
         notes["baseline"] += f", in {compared} rounds; operators find {overall:.6g} in {len(scores)}"
     if size.repetition.runs > 1:
         notes["repeats"] = f"a round runs your small test {size.repetition.runs:,} times, so that rare failures show"
-    if size.spare_calls:
-        needed = size.effort.times - size.spare_calls
-        notes["spare calls"] = (
-            f"your test uses {needed:,} of those calls. The rest allow for longer episodes with a better model, and "
-            f"add {spare_cost} to the fee. To change the limit, set CALLS in your evaluator."
-        )
-    if prepared.trial.is_stepwise and not spec.python_evaluator.handles_non_finite:
-        notes["divergence"] = "one NaN or infinite output makes a model invalid, unless you set HANDLES_NON_FINITE"
+    if prepared.file.settings is None:  # otherwise the evaluator is generated, and its owner cannot change them
+        notes |= _describe_settings(spec, prepared, spare_cost)
     data = f"generate(rng, n), and {len(prepared.sample[0]):,} published samples" if prepared.sample else "scores only"
     notes["failures"] = describe_visibility(size.effort.rounds * prepared.trial.baseline.samples)
     return {**notes, "training": f"contributors get {data}"}
@@ -74,6 +68,20 @@ def check_noise(trial: TorchTrial, scores: Sequence[Micro], terms: Terms) -> lis
         return warnings + check_luck(scores, terms)
     except Invalid as refusal:
         return [*warnings, f"`check` may refuse this project, because {refusal.message}."]
+
+
+def _describe_settings(spec: ProjectSpec, prepared: PreparedEvaluator, spare_cost: str) -> dict[str, str]:
+    """Describe the settings that an owner may want to add to its evaluator."""
+    notes, size = {}, prepared.size
+    if size.spare_calls:
+        needed = size.effort.times - size.spare_calls
+        notes["spare calls"] = (
+            f"your test uses {needed:,} of those calls. The rest allow for longer episodes with a better model, and "
+            f"add {spare_cost} to the fee. To change the limit, set CALLS in your evaluator."
+        )
+    if prepared.trial.is_stepwise and not spec.python_evaluator.handles_non_finite:
+        notes["divergence"] = "one NaN or infinite output makes a model invalid, unless you set HANDLES_NON_FINITE"
+    return notes
 
 
 def _describe_goal(measure: Measure) -> str:

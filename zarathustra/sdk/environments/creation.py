@@ -136,7 +136,6 @@ async def _create_for_environment(
     if own_returns:
         notes["your score"] = describe_score(own_returns, draft.operator_score)
     notes |= draft.notes
-    notes.pop("divergence", None)  # it offers a setting of the evaluator
     return replace(draft, notes=notes, warnings=[*test.warnings, *draft.warnings])
 
 

@@ -23,20 +23,22 @@ from zarathustra.formats.tensor_file import read_metadata
 
 NEIGHBOUR: Final = "neighbour"  # the baseline with slightly perturbed weights
 SHIFT: Final = 0.1  # relative size of that perturbation
+SCALED_UP: Final = "scaled up"
+COPIES: Final = frozenset({NEIGHBOUR, SCALED_UP})  # the probes that keep what the baseline has learned
 SCALE: Final = 4.0
 
 
 def build_probes(architecture: bytes, initial: bytes) -> Mapping[str, bytes]:
     """Build valid but untrained probe models by name: constant, random, scaled up, and a perturbed baseline."""
     if isinstance(parsed := parse_any_architecture(architecture), OpenArchitecture):
-        factors = {"constant": 0.0, "scaled up": SCALE, NEIGHBOUR: 1 + SHIFT}
+        factors = {"constant": 0.0, SCALED_UP: SCALE, NEIGHBOUR: 1 + SHIFT}
         return {name: _scale_outputs(parsed, initial, factor) for name, factor in factors.items()}
     weights = parse_trained(parsed, initial)
     random, limit = np.random.default_rng(0), np.inf if parsed.weights else MAX_MAGNITUDE
     return {
         "constant": build_random_parameters(architecture, seed=0, scale=0.0),
         "random": build_random_parameters(architecture, seed=0),
-        "scaled up": _encode_weights({name: SCALE * values for name, values in weights.items()}, limit),
+        SCALED_UP: _encode_weights({name: SCALE * values for name, values in weights.items()}, limit),
         NEIGHBOUR: _encode_weights(
             {name: values * (1 + SHIFT * random.standard_normal(values.shape)) for name, values in weights.items()},
             limit,

@@ -26,6 +26,7 @@ from zarathustra.sdk.evaluation.preflight import (
     CompetitionPreflight,
     Preflight,
 )
+from zarathustra.sdk.evaluation.probes import COPIES
 from zarathustra.sdk.evaluation.ranking import Reversal
 from zarathustra.sdk.projects.defaults import choose_fee
 from zarathustra.sdk.projects.definition import Terms
@@ -202,8 +203,11 @@ def _list_warnings(report: CheckReport) -> list[str]:
 def _check_untrained(tried: Preflight, measure: Measure) -> list[str]:
     if not tried.paid_for_nothing:
         return []
+    names = ", ".join(tried.paid_for_nothing)
+    if COPIES.issuperset(tried.paid_for_nothing):
+        return [f"A perturbed copy of the baseline ({names}) would win without training: train the baseline further."]
     advice = f"train the baseline first, and check that {'lower' if measure.factor < 0 else 'higher'} is better"
-    return [f"Untrained models ({', '.join(tried.paid_for_nothing)}) would win: {advice}."]
+    return [f"Untrained models ({names}) would win: {advice}."]
 
 
 def _differs_from_estimate(project: LocalProject, test_score: Micro) -> bool:

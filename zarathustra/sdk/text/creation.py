@@ -45,7 +45,6 @@ TRACED_PROMPTS: Final = 5  # in the rounds that show how the model is called
 COMPARED_PROMPTS: Final = 64  # in those that choose a successor's baseline
 COMPARED_TASKS: Final = 100  # of the original and the published file
 TORCH_ROUNDS: Final = 4  # which operators must reproduce; the terms rest on all of their own rounds
-NOTES_ON_CALLS: Final = ("limits", "divergence")  # the owner of a text test does not call the model
 DIVIDER: Final = "# --- Added by Zarathustra: the tokenizer, and greedy generation. ---"
 ENDING: Final = """
 
@@ -132,7 +131,8 @@ async def create_text_project(
     for name, content in build_tokenizer_files(*published).items():
         write_file(folder / name, content)
     notes = _describe(test, tomllib.loads((folder / TERMS).read_text(encoding="utf-8"))["rounds"])
-    notes |= {topic: note for topic, note in draft.notes.items() if topic not in NOTES_ON_CALLS}
+    notes |= draft.notes
+    del notes["limits"]  # the owner of a text test does not call the model
     notes["training"] = "contributors get your tokenizer, and rows of text from `zarathustra.generate_tasks`"
     return replace(draft, notes=notes, warnings=[*warnings, *draft.warnings])
 

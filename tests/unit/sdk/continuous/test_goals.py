@@ -29,6 +29,14 @@ def choose(values, name="value", **statements):
     return scale, " ".join(warnings)
 
 
+@pytest.mark.parametrize("sign", [1, -1])
+def test_goal_near_the_best_value_gets_a_warning_only_if_a_perfect_model_is_noisy(sign):
+    statements = {"goal": sign * 0.11, "best": sign * 0.1}
+
+    assert "rewards will be erratic" in choose(sign * (1 + NORMAL), **statements)[1]
+    assert choose(sign * abs(NORMAL), **statements)[1] == ""  # its noise shrinks with the error
+
+
 @pytest.mark.parametrize(
     ("values", "goal", "best"),
     [(NORMAL**2, 0.01, 0), (-(NORMAL**2), -0.01, 0), (HITS, 0.99, 1), (-HITS, -0.99, -1), (1 + NORMAL, 0.2, 0.1)],

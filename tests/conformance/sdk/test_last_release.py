@@ -2,6 +2,7 @@
 
 import os
 import re
+import shutil
 import subprocess
 import sys
 from pathlib import Path
@@ -31,12 +32,32 @@ SUITES = {
         "tests/unit/services/portal",
         *(f"tests/conformance/services/portal/test_{name}.py" for name in API_TESTS),
     ],
-    "sdk": ["tests/unit/sdk"],
+    "sdk": ["tests/unit/sdk/api"],  # the other folders test internal names, which may change
 }
 # The released tests that must fail today, each with the reason why no user's program breaks.
-EXCEPTIONS: dict[str, str] = {}
+EXCEPTIONS: dict[str, str] = {
+    "tests/unit/cli/test_publish.py": "It imports the internal `with_scoring_progress`.",
+    "tests/unit/cli/test_doctor.py::test_missing_engine_is_reported_with_its_cause": "One message is reworded.",
+    "tests/unit/cli/test_help.py::test_private_is_a_hidden_spelling_of_the_flag_that_replaced_it": (
+        "The changelog removes `--private`."
+    ),
+    "tests/unit/sdk/api/test_python_callers.py": "It imports the internal `python_advice`.",
+    "tests/unit/sdk/api/test_api.py::test_torch_function_names_its_extra_when_called_without_torch": (
+        "The changelog removes `from_torch`."
+    ),
+    **{
+        f"tests/unit/sdk/api/test_module_competition.py::test_{name}": "The changelog removes `module=` from that call."
+        for name in (
+            "every_option_but_those_for_tables_is_passed_on",
+            "both_functions_write_the_same_competition",
+            "missing_module_is_not_taken_for_a_table",
+            "labels_must_be_a_list_of_numbers_or_names",
+        )
+    },
+}
+FAKE_RELAYER = "tests/kit/portal/relayer.py"  # the released one lists no formats, unlike that release's real relayer
 RELEASED_SETTINGS = "released.toml"
-FAILED_TEST = re.compile(r"^(?:FAILED|ERROR) (tests/\S+)", re.MULTILINE)
+FAILED_TEST = re.compile(r"^(?:FAILED|ERROR) (tests/[^\s\[]+)", re.MULTILINE)
 
 
 @pytest.fixture(scope="module")
@@ -46,6 +67,7 @@ def checkout(tmp_path_factory) -> Path:
         pytest.skip(f"this copy lacks the git history with the last release, {LAST_RELEASE}")
     folder = extract_paths(LAST_RELEASE, tmp_path_factory.mktemp("release"), "tests", "pyproject.toml")
     (folder / "pyproject.toml").rename(folder / RELEASED_SETTINGS)  # for pytest; the client wheel needs today's
+    shutil.copy(ROOT / FAKE_RELAYER, folder / FAKE_RELAYER)
     for path in ROOT.iterdir():
         if path.name != ".git" and not (folder / path.name).exists():
             (folder / path.name).symlink_to(path)

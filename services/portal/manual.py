@@ -68,7 +68,7 @@ class Manual:
         name = request.match_info["name"]
         if not name or name.endswith("/"):
             name += "index.html"
-        if name.endswith(".md"):  # alerts and older clients cite a page by its path in the repository
+        if name.endswith(".md"):  # alerts cite a page by its path in the repository
             path = build_page_path(name.removesuffix(".md"))
             await self._load(path.removeprefix("/docs/"))  # redirect only to a page that exists
             raise web.HTTPFound(path)

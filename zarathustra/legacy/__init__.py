@@ -1,1 +1,1 @@
-"""Code that only projects and programs of earlier releases need. Nothing here gets new features."""
+"""Code that only the projects and contracts of earlier releases need. Nothing here gets new features."""

@@ -22,7 +22,7 @@ from zarathustra.chain.nodes.rpc import HttpRpc
 from zarathustra.chain.sending.wallet import UserAccountSender
 from zarathustra.core.errors import Invalid
 from zarathustra.sdk.administration.folder_release import RELEASE_FILE
-from zarathustra.sdk.administration.new_market import PREVIOUS_FILE, add_newest_market
+from zarathustra.sdk.administration.new_market import add_newest_market
 from zarathustra.sdk.administration.private_chain import add_market
 from zarathustra.sdk.administration.private_network import PrivateFolder
 from zarathustra.sdk.network.config import NetworkFile, load_network_file, save_network
@@ -90,7 +90,7 @@ async def test_network_of_the_newest_contracts_gets_no_market(anvil: Anvil, mark
     assert await add_newest_market(NetworkFile((anvil.url,), "", market.record), KEY) == market.record
 
 
-async def test_one_server_needs_the_upgrade_and_keeps_the_previous_file(
+async def test_one_server_needs_the_upgrade_and_resumes_after_a_kill(
     anvil: Anvil, rpc: HttpRpc, tmp_path: Path
 ) -> None:
     folder = PrivateFolder(tmp_path / "lab")
@@ -107,7 +107,6 @@ async def test_one_server_needs_the_upgrade_and_keeps_the_previous_file(
     for _ in range(2):
         assert await add_market(folder) == record == load_record(folder.deployment_file)
         assert load_network_file(folder.network_file) == replace(old, record=record) != old
-        assert load_network_file(folder.network_file.with_name(PREVIOUS_FILE)) == old
     assert await rpc.call("eth_blockNumber") == height
 
 

@@ -65,11 +65,12 @@ async def test_network_of_0_8_0_gets_the_new_market_and_keeps_its_project(tmp_pa
     async with start_demo("up", folder, environment={"PYTHONPATH": str(code), "PYTHONSAFEPATH": "1"}) as old:
         await read_hints(old)
         await interrupt(old)
+    saved_by_a_user = load_network(folder / "network.json")
 
     async with start_demo("up", folder, "--add-market") as new, asyncio.timeout(START_SECONDS):
         await read_hints(new)
         key = load_ecdsa_keystore(folder / "development-contributor.json", PASSWORD)
-        async with open_client(load_network(folder / "previous-network.json"), key) as client:
+        async with open_client(saved_by_a_user, key) as client:
             await collect_reward(client, PROJECT, await submit_model(client, PROJECT))
         async with open_client(network := load_network(folder / "network.json"), key) as client:
             later = await publish_example(client, network)

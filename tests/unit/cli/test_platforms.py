@@ -16,8 +16,7 @@ pytestmark = pytest.mark.torch  # the program below imports the whole SDK
 
 # Hides the modules and names that Python lacks on Windows, then imports everything that a client may load.
 PROGRAM = """
-import asyncio, importlib, os, pkgutil, sys, warnings
-warnings.filterwarnings("ignore", "zarathustra.* is deprecated")  # the walk also lists moved modules' old paths
+import asyncio, importlib, os, pkgutil, sys
 for name in ("fcntl", "grp", "pwd", "resource", "termios"):
     sys.modules[name] = None
 for name in ("O_DIRECTORY", "fork", "geteuid", "getuid"):

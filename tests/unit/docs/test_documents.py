@@ -62,8 +62,6 @@ EXAMPLES = frozenset(
         "preprocessing.json",
         "predecessor.json",
         "creation-warnings.json",
-        "previous-network.json",
-        "public/previous-network.json",
         "tokenizer.json",
         "tokenizer_config.json",
         "brief.md",

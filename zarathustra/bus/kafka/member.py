@@ -9,7 +9,6 @@ from typing import Any, Final, Self
 
 from aiokafka import AIOKafkaConsumer, AIOKafkaProducer, TopicPartition
 from aiokafka.coordinator.assignors.range import RangePartitionAssignor
-from aiokafka.coordinator.assignors.roundrobin import RoundRobinPartitionAssignor
 
 from zarathustra.bus.kafka.access import BusAccess
 from zarathustra.bus.kafka.admin import check_topics
@@ -150,9 +149,8 @@ class KafkaConsumer:
             client_id=self._group or "reader",
             enable_auto_commit=False,
             auto_offset_reset="earliest",
-            # Range assignment sends a task's proposals and votes to the same replica. Earlier releases support only
-            # round-robin.
-            partition_assignment_strategy=(RangePartitionAssignor, RoundRobinPartitionAssignor),
+            # Range assignment sends a task's proposals and votes to the same replica.
+            partition_assignment_strategy=(RangePartitionAssignor,),
             # With read_committed, an attacker's unfinished transaction would block this consumer forever.
             isolation_level="read_uncommitted",
             session_timeout_ms=self._session_timeout_ms,

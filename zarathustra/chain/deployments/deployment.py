@@ -22,8 +22,7 @@ Holdout, that is "deployment/1" for one market and "deployment/2" for several; n
 "deployment/3" has a Holdout of release 0.3.0. "deployment/4" also lists ProjectDesk, and the parameters of guarantees.
 "deployment/5" also lists HoldoutDesk.
 
-"contracts" may list Gateways in any format, because that contract can be added to any deployment. Releases 0.2.0 and
-0.3.0 ignore it. Release 0.1.0 rejects unknown names, so its programs keep their old file.
+"contracts" may list Gateways in any format, because that contract can be added to any deployment.
 
 A missing key is an error. The module `wiring` verifies a deployment against the chain.
 """

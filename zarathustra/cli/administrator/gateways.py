@@ -24,8 +24,7 @@ def deploy_gateways(network: NetworkFile, account: Account, out: Path, as_json: 
     """Add the Gateways contract, in which operators publish their gateways' URLs, to an older deployment.
 
     The contract has no administrator, so any account may run this. It pays for two transactions. Give the new file to
-    all operators and users; releases from 0.2.0 on can read it. Each operator then runs `zarathustra operator
-    set-gateway`.
+    all operators and users. Each operator then runs `zarathustra operator set-gateway`.
     """
     if network.record.gateways is not None:
         raise Invalid(Reason.BAD_SETTING, "the network file already has a Gateways contract")

@@ -1,7 +1,6 @@
 """Gives a network the newest market in one step, if one key administers it, as on one server and on test networks."""
 
 from dataclasses import replace
-from typing import Final
 
 from zarathustra.chain import abi
 from zarathustra.chain.calls import ViewCall, fetch_view
@@ -19,8 +18,6 @@ from zarathustra.core.types import ZERO_ADDRESS, Address
 from zarathustra.sdk.administration.calls import Administrator, open_administrator, perform_and_wait
 from zarathustra.sdk.network.config import NetworkFile, dump_network
 from zarathustra.signing.keys import EcdsaSecretKey
-
-PREVIOUS_FILE: Final = "previous-network.json"  # for clients of earlier releases, which reject the new market
 
 
 async def add_newest_market(
@@ -58,7 +55,6 @@ def build_changed_files(published: NetworkFile, record: DeploymentRecord) -> dic
     if published.record == record:
         return {}
     return {
-        PREVIOUS_FILE: dump_network(published),
         "deployment.json": dump_record(record),
         "network.json": dump_network(replace(published, record=record)),
     }

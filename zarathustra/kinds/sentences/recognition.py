@@ -11,7 +11,6 @@ from zarathustra.core.reasons import Reason
 from zarathustra.datasets.features import MAX_VALUES, is_mostly_unique, is_row_number
 from zarathustra.datasets.tables.table import Table, refuse, sample_row_mask
 from zarathustra.drafting.options import Options
-from zarathustra.formats.architecture import OPEN_FORMAT
 from zarathustra.formats.preprocessing import Array, is_present
 
 SAMPLE_ROWS: Final = 2_000
@@ -104,8 +103,5 @@ def validate_sentence_options(table: Table, options: Options) -> None:
         )
         raise Invalid(Reason.BAD_SETTING, why)
     if table.text is not None and options.is_fixed:
-        why = (
-            f"sentences need a network that has enabled {OPEN_FORMAT}, and no `fixed_architecture=True` "
-            "(--fixed-architecture)"
-        )
+        why = "sentences need an open architecture: leave out `fixed_architecture=True` (--fixed-architecture)"
         raise Invalid(Reason.BAD_SETTING, why)

@@ -219,7 +219,7 @@ def test_text_beside_other_columns_is_left_out_with_advice() -> None:
     ("columns", "options", "why"),
     [
         ({"title": REVIEWS.review.str.upper()}, {}, "'review' and 'title': join them"),
-        ({}, {"is_fixed": True}, "no `fixed_architecture=True`"),
+        ({}, {"is_fixed": True}, "leave out `fixed_architecture=True`"),
         ({"stars": np.arange(3_000) % 5}, {"tokenizer": Path("tokenizer.json")}, "leave the others out with `drop`"),
         ({}, {"tokenizer": Path("missing.json")}, "not a file"),
         ({}, {"image_size": 64}, "`image_size` .* is for a folder"),

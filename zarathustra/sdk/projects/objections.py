@@ -26,5 +26,5 @@ class Objector:
     def object_to(self, reason: Reason, finding: str) -> None:
         """Raise Invalid with the finding, which is whole sentences, or only warn of it."""
         if not self.force:
-            raise Invalid(reason, f"{finding} {OVERRIDE}")
+            raise Invalid(reason, f"{finding} {OVERRIDE}").with_own_remedy()
         self.warn(finding)

@@ -10,6 +10,7 @@ from zarathustra.core.errors import Invalid, ZarathustraError
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Address, ProjectId
 from zarathustra.formats.metadata import declare_counting, set_host_grades, set_released_by
+from zarathustra.scoring.owner_code.consent import Consent
 from zarathustra.sdk.accounts.payment_journal import Payment
 from zarathustra.sdk.competitions.host.class_files import has_kept_test_set, save_published_metadata
 from zarathustra.sdk.competitions.host.hosting import (
@@ -26,7 +27,7 @@ from zarathustra.sdk.network.client import Client, Reader
 from zarathustra.sdk.network.config import Network
 from zarathustra.sdk.network.relayers import list_relayers
 from zarathustra.sdk.projects.hosted_files import validate_hosted_rows
-from zarathustra.sdk.projects.objections import Objector
+from zarathustra.sdk.projects.objections import OVERRIDE, Objector
 from zarathustra.sdk.projects.predecessor import PredecessorCheck
 from zarathustra.sdk.projects.quotes import quote_project, validate_funds
 from zarathustra.sdk.publishing.check_report import CheckReport
@@ -43,7 +44,7 @@ from zarathustra.sdk.publishing.relayer_quotes import (
     fetch_quotes,
 )
 from zarathustra.sdk.publishing.siblings import SiblingCheck
-from zarathustra.sdk.publishing.twins import find_twin, object_to_twin
+from zarathustra.sdk.publishing.twins import Twin, find_twin, object_to_twin
 from zarathustra.sdk.submissions.retrying import Notice, Notify, build_warning, log_notice
 from zarathustra.telemetry.status_line import report_step, reporting_progress
 
@@ -121,7 +122,7 @@ async def prepare_publication(
     project = declare_grading(declare_release(project, reader.network, leave=leave), reader.network, notify)
     if payment.is_begun:
         return Publication(project, payment)
-    twin = await find_twin(reader, account, project)
+    twin = await _search_for_twin(reader, account, project, notify, force=force)
     if twin and twin.is_identical and not force:
         return Publication(project, payment, twin.project_id)
     project = await validate_hosting(reader, project, force=force)
@@ -130,6 +131,21 @@ async def prepare_publication(
     if twin:
         object_to_twin(twin, _build_objector(notify, force=force))
     return Publication(project, payment)
+
+
+async def _search_for_twin(
+    reader: Reader, account: Address, project: LocalProject, notify: Notify, *, force: bool
+) -> Twin | None:
+    """Run `find_twin`. With `force`, its failure is only a warning, since an open project's file may be lost."""
+    try:
+        return await find_twin(reader, account, project)
+    except ZarathustraError as error:
+        finding = "Your open projects could not be compared with this one"
+        if not force:
+            error.add_note(f"{finding}. {OVERRIDE}.")
+            raise
+        notify(build_warning(f"{finding}: {error.message}."))
+        return None
 
 
 def describe_existing(project_id: ProjectId) -> str:
@@ -158,7 +174,8 @@ async def check_before_paying(
     for warning in report.warnings:
         if warning not in shown:
             objector.warn(warning)
-    is_unsandboxed = NOT_SANDBOXED in report.warnings
+    # The report may come from a `check --trust-owner`, whose trust does not extend to a command that holds a key.
+    is_unsandboxed = NOT_SANDBOXED in report.warnings and Consent.OWN.is_given(artefacts.evaluator)
     await SiblingCheck(reader, account, artefacts, terms, objector).run(
         open_unsandboxed if is_unsandboxed else open_jailed
     )

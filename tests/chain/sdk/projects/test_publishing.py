@@ -5,6 +5,7 @@ import shutil
 from contextlib import nullcontext
 from dataclasses import replace
 from pathlib import Path
+from unittest.mock import AsyncMock, Mock
 
 import numpy as np
 import pytest
@@ -24,9 +25,11 @@ from zarathustra.core.formatting.dates import format_date
 from zarathustra.core.project import RewardRule
 from zarathustra.core.reasons import Reason
 from zarathustra.drafting.baselines.networks import build_random_parameters
+from zarathustra.scoring.owner_code.consent import Consent
 from zarathustra.sdk.competitions.host.closing import close_project
 from zarathustra.sdk.evaluation import preflight
 from zarathustra.sdk.evaluation.memorization import Recall
+from zarathustra.sdk.evaluation.unsandboxed import NOT_SANDBOXED, open_unsandboxed
 from zarathustra.sdk.network.client import Client
 from zarathustra.sdk.projects.creation_warnings import save_creation_warnings
 from zarathustra.sdk.projects.terms import set_terms
@@ -122,6 +125,32 @@ async def test_second_creation_of_the_same_test_is_a_twin(market, client, tmp_pa
     assert twin == (Twin(1, is_identical=False) if is_twin else None)
 
 
+async def test_failed_search_for_a_twin_stops_publishing_unless_it_is_forced(client, square, monkeypatch):
+    monkeypatch.setattr(flow, "find_twin", AsyncMock(side_effect=Retry(Reason.UNAVAILABLE, "a file is lost")))
+    notices = []
+    arguments = (client.reader, client.address, load_project(square), notices.append)
+
+    with pytest.raises(Retry, match="`force`"):
+        await flow.prepare_publication(*arguments, leave=None, force=False)
+    await flow.prepare_publication(*arguments, leave=None, force=True)
+
+    assert "could not be compared with this one: a file is lost" in notices[-1].text
+
+
+async def test_check_without_a_sandbox_lets_publish_run_only_an_own_evaluator_there(client, tmp_path, monkeypatch):
+    monkeypatch.setenv("XDG_CONFIG_HOME", str(tmp_path / "config"))
+    project = load_project(write_project_without_a_goal(tmp_path / "saved"))
+    monkeypatch.setattr(flow, "check_contents", AsyncMock(return_value=Mock(warnings=[NOT_SANDBOXED])))
+    monkeypatch.setattr(flow.SiblingCheck, "run", score_siblings := AsyncMock())
+
+    await flow.check_before_paying(client.reader, client.address, project, [].append, force=False)
+    score_siblings.assert_awaited_with(preflight.open_jailed)
+
+    Consent.OWN.record(project.artefacts.evaluator)
+    await flow.check_before_paying(client.reader, client.address, project, [].append, force=False)
+    score_siblings.assert_awaited_with(open_unsandboxed)
+
+
 async def test_repeated_competition_is_returned_with_the_warnings_of_its_creation(market, tmp_path, logged):
     folder = await write_contest(market, tmp_path / "squares")
     save_creation_warnings(folder, ["Luck can decide."])
@@ -162,8 +191,9 @@ async def test_publish_reuses_a_check_of_the_same_files_terms_and_release(client
         with pytest.raises(Invalid, match="can memorize"):
             await publish_folder(client, square, force=True)
 
-    with pytest.raises(Invalid, match=r"attempt_blocks in terms\.toml is 30.*set it to at least.*`force`"):
+    with pytest.raises(Invalid, match=r"attempt_blocks in terms\.toml is 30.*set it to at least.*`force`") as refusal:
         await check_contents(project, block_seconds=1e-6)
+    assert refusal.value.has_own_remedy
     assert await publish_folder(client, square) == 1
     assert any(text.startswith("Untrained models (constant") for text in set(report.warnings) & set(logged))
 

@@ -36,6 +36,7 @@ class ContinuousOptions:
     fit_evaluator: Callable[[Any, Any], Any] | None = None  # sizes an `OwnFile` for the `ConvertedModule`
     torch_rounds: int = MIN_ROUNDS  # of the trial, which are compared with the operators' first ones
     copy_check_rows: int | None = None  # of each call, on which the module is compared with its copy
+    sample_name: str = "samples"  # in advice on the size of a generated test
     progress: Callable[[str], None] = report_step
 
 

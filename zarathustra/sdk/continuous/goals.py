@@ -24,13 +24,17 @@ MIN_IMPROVEMENT: Final = 2e-3  # any less would drown in the differences between
 
 @dataclass(frozen=True)
 class Objective:
-    """What the owner has stated about the metric. A built-in metric brings its direction and its best value."""
+    """What the owner has stated about the metric. A built-in metric brings its direction and its best value.
+
+    The direction of an environment's or a text test's metric is fixed too. `sample_name` is what messages call samples.
+    """
 
     name: str
     is_higher_better: bool | None = None
     goal: float | None = None
     best: float | None = None
-    is_built_in: bool = False
+    has_fixed_direction: bool = False
+    sample_name: str = "samples"
 
 
 @dataclass(frozen=True)
@@ -68,7 +72,7 @@ def choose_scale(baseline: Baseline, objective: Objective, batch_rounds: int) ->
         warnings.append(
             f"No number of halvings reaches a perfect {objective.name} of {best:g}, so the goal is {goal!r} instead."
         )
-    warnings += _check_resolution(baseline, best, goal, batch_rounds)
+    warnings += _check_resolution(baseline, best, goal, batch_rounds, objective.sample_name)
     return ScoreScale(objective.name, best, 1 / (goal - best), goal), warnings
 
 
@@ -132,7 +136,7 @@ def _require_improvement(baseline: Baseline, objective: Objective, goal: float, 
         f"the goal of {goal:g} is no better than your module's {objective.name} of {baseline.mean:g}, since "
         f"{direction} is better. Check its unit, or choose a {direction} goal"
     )
-    if not objective.is_built_in:
+    if not objective.has_fixed_direction:
         why += f". If {opposite} is better, correct `best` (--best) or `higher_is_better` (--{opposite}-is-better)"
     raise Invalid(Reason.BAD_TERMS, why)
 
@@ -152,19 +156,20 @@ def _require_room(baseline: Baseline, name: str, goal: float, best: float, sign:
         )
 
 
-def _check_resolution(baseline: Baseline, best: float, goal: float, batch_rounds: int) -> list[str]:
+def _check_resolution(baseline: Baseline, best: float, goal: float, batch_rounds: int, sample_name: str) -> list[str]:
     """Warn if the test is too small to tell models near the goal apart."""
     distance, one_error = abs(goal - best), _measure_one_error(baseline, best) / batch_rounds
     if (needed := ceil(round(baseline.samples * MIN_ERRORS * one_error / distance, 6))) > baseline.samples:
         return [
             f"At the goal, a test batch has only about {distance / one_error:.2g} errors, so better models will often "
-            f"miss. Use {needed:,} samples in each round instead of {baseline.samples:,}, or choose an easier goal."
+            f"miss. Use {needed:,} {sample_name} in each round instead of {baseline.samples:,}, or choose an easier "
+            "goal."
         ]
     if distance < (noise := _estimate_perfect_noise(baseline, best)):
         return [
             f"Samples can beat `best`, so even a perfect model's rounds may vary by {noise:.2g}, which is more than "
             "the goal's distance from `best`. Near the goal, rewards will be erratic and operators may disagree. Use "
-            f"more samples, or a goal of {suggest_goal(baseline, best, batch_rounds)!r}."
+            f"more {sample_name}, or a goal of {suggest_goal(baseline, best, batch_rounds)!r}."
         ]
     return []
 

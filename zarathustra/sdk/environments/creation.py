@@ -122,6 +122,7 @@ async def _create_for_environment(
         options,
         metric=options.metric or (METRIC if options.after is None else None),
         higher_is_better=True,
+        sample_name="episodes",
         packages=packages,
         longest_round_seconds=test.longest_round_seconds,
     )

@@ -124,6 +124,7 @@ async def create_text_project(
         fit_evaluator=fit_evaluator,
         torch_rounds=TORCH_ROUNDS,
         copy_check_rows=1,
+        sample_name="prompts (PROMPTS in your file)",
     )
     evaluator = write_test(file, test)
     draft = await create_project(folder, model, None, evaluator, options, network, connect)

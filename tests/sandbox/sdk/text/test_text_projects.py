@@ -167,7 +167,7 @@ def test_reward_may_parse_the_text_and_take_only_its_own_keywords(tmp_path, mode
     source = (
         f"{TASKS}import json\ndef reward(prompts, completions, completion_ids, answer, size):\n    return {reward}\n"
     )
-    with pytest.raises(zarathustra.Invalid, match=r"goal of 0\.01 is no better than your module's score"):
+    with pytest.raises(zarathustra.Invalid, match=r"goal of 0\.01 is no better than your module's score.*higher goal$"):
         create(tmp_path, model, tokenizer, source, goal=0.01)
 
 

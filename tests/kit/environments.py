@@ -94,6 +94,17 @@ class Weekdays(gym.RewardWrapper):
         return reward + self.days % 7
 
 
+class RestartedWeek(gym.ObservationWrapper):
+    """Shows the weekday, which a seed restarts, too faintly to change a policy's return."""
+
+    def reset(self, *, seed=None, options=None):
+        self.day = (self.day + 1) % 7 if seed is None else 0
+        return super().reset(seed=seed, options=options)
+
+    def observation(self, observation):
+        return observation + self.day / 10_000
+
+
 class Unseeded(gym.RewardWrapper):
     """Pays more after a reset without a seed."""
 
@@ -184,6 +195,10 @@ def centering():
 
 def weekdays():
     return Weekdays(pole())
+
+
+def restarted_week():
+    return RestartedWeek(pole())
 
 
 def unseeded():

@@ -8,12 +8,13 @@ from typing import Final
 import numpy as np
 
 from zarathustra.scoring.owner_code.arrays import Array
-from zarathustra.sdk.environments.playing import SUMMARY_SIZE, Record, Records
+from zarathustra.sdk.environments.playing import SUMMARY_SIZE, Record, Records, summarize_observation
 
 # Plays these episodes. Its second argument numbers the attempt, which must decide what unseeded generators draw.
 Play = Callable[[Iterable[int], int], Records]
 
 STARTS: Final = "first observations"
+AVERAGES: Final = "average observations or rewards"
 ROUNDING: Final = 1e-5
 STANDARD_ERRORS: Final = 5
 MIN_NOISY_EPISODES: Final = 8
@@ -39,15 +40,19 @@ def find_difference(expected: Records, found: Records, play_expected: Play, play
     Episodes that can be repeated must be equal. Those of an environment with an unseeded generator of its own cannot,
     so only their averages must agree.
     """
-    subjects = [subject for number in found if (subject := compare_records(expected[number], found[number]))]
-    if not subjects:
+    if not (subjects := list_differences(expected, found)):
         return None
     for attempt in range(1, 1 + ceil(REPEATED_EPISODES / len(found))):
         expected_again, found_again = play_expected(expected, attempt), play_found(found, attempt)
         if not (are_equal(expected, expected_again) and are_equal(found, found_again)):
-            shifted = _find_shifts(expected, found) & _find_shifts(expected_again, found_again)
-            return Difference(["average observations or rewards"], 1.0) if shifted.any() else None
+            shifted = find_shifts(expected, found) & find_shifts(expected_again, found_again)
+            return Difference([AVERAGES], 1.0) if shifted.any() else None
     return Difference(subjects, len(subjects) / len(found))
+
+
+def list_differences(expected: Records, found: Records) -> list[str]:
+    """Return what differs, for each of the `found` episodes that does."""
+    return [subject for number in found if (subject := compare_records(expected[number], found[number]))]
 
 
 def are_equal(first: Records, second: Records) -> bool:
@@ -73,7 +78,7 @@ def _are_close(first: Sequence[Array | float], second: Sequence[Array | float]) 
     return left.shape == right.shape and bool((abs(left - right) <= ROUNDING * abs(left).max(axis=0)).all())
 
 
-def _find_shifts(expected: Records, found: Records) -> Array:
+def find_shifts(expected: Records, found: Records) -> Array:
     """Return for each statistic of an episode whether its mean clearly differs, by a paired t-test."""
     before, after = (np.array([_describe(records[number]) for number in found]) for records in (expected, found))
     if len(found) < MIN_NOISY_EPISODES:
@@ -85,9 +90,11 @@ def _find_shifts(expected: Records, found: Records) -> Array:
 
 
 def _describe(record: Record) -> Array:
-    """Return an episode's return and length, and its first, mean and mean absolute observation."""
+    """Return an episode's return, length, rewards and their squares, and first, mean and mean absolute observation."""
     seen = np.array([np.resize(values, SUMMARY_SIZE) for values in record.observations or [np.zeros(1)]])
-    return np.concatenate([[sum(record.rewards), len(record.rewards)], seen[0], seen.mean(0), abs(seen).mean(0)])
+    rewards = np.resize(summarize_observation(record.rewards), SUMMARY_SIZE)
+    totals = [sum(record.rewards), len(record.rewards)]
+    return np.concatenate([totals, rewards, rewards**2, seen[0], seen.mean(0), abs(seen).mean(0)])
 
 
 def have_different_means(first: Sequence[float], second: Sequence[float]) -> bool:

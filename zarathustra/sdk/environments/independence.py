@@ -12,7 +12,14 @@ from typing import Any, Final
 
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
-from zarathustra.sdk.environments.differences import STARTS, Difference, Play, are_equal, find_difference
+from zarathustra.sdk.environments.differences import (
+    MIN_NOISY_EPISODES,
+    STARTS,
+    Difference,
+    Play,
+    are_equal,
+    find_difference,
+)
 from zarathustra.sdk.environments.playing import POLICY_EPISODES, Player, Records, seed_globals, take_within
 
 # Opens a function that builds environments. Its argument, an attempt's number, seeds the generators that have no seed.
@@ -48,6 +55,11 @@ def plan_episodes(effort: float = 1) -> Iterator[int]:
     seconds = effort * SECONDS
     with_policy = range(POLICY_EPISODES, POLICY_EPISODES + MAX_EPISODES // 8)
     return chain(take_within(seconds, range(MAX_EPISODES), 2), take_within(seconds, with_policy, 2))
+
+
+def plan_sample() -> Iterator[int]:
+    """Yield the numbers of enough episodes with random actions to compare their averages."""
+    return take_within(2 * SECONDS, range(MAX_EPISODES), MIN_NOISY_EPISODES)
 
 
 def in_turn(player: Player, source: Source) -> Play:

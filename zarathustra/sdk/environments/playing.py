@@ -43,7 +43,8 @@ class Player:
     """Plays episodes of up to `steps` steps, with a pool of random `actions` or with a `policy`.
 
     `first_seed` shifts all seeds. With `warms_up`, each episode follows the same few steps, which are not recorded.
-    Without `seeds_globals`, the global generators run on, as they do in a round.
+    Without `seeds_globals`, the global generators run on, as they do in a round. With `repeats_actions`, all episodes
+    take the same random actions.
     """
 
     actions: Sequence[Any]
@@ -52,6 +53,7 @@ class Player:
     first_seed: int = 0
     warms_up: bool = False
     seeds_globals: bool = True
+    repeats_actions: bool = False
 
     def play_in_turn(self, env: Any, numbers: Iterable[int]) -> Records:
         """Play episodes one after the other in one environment, as a training loop does."""
@@ -78,7 +80,8 @@ class Player:
 
     def _iter_steps(self, env: Any, number: int, record: Record) -> Iterator[bool]:
         """Play an episode, and yield True before each step."""
-        seed, rng = self.first_seed + number, np.random.default_rng(number)
+        action_seed = 0 if self.repeats_actions else number
+        seed, rng = self.first_seed + number, np.random.default_rng(action_seed)
         try:
             if self.warms_up:
                 self._warm_up(env, number)
@@ -89,7 +92,7 @@ class Player:
                 yield True
                 if number >= POLICY_EPISODES:
                     action = self.policy(observation, rng)
-                elif step % HOLDS[number % len(HOLDS)] == 0:
+                elif step % HOLDS[action_seed % len(HOLDS)] == 0:
                     action = self.actions[int(rng.integers(len(self.actions)))]
                 self._seed_globals(seed, step + 1)
                 observation, reward, terminated, truncated, _ = env.step(deepcopy(action))

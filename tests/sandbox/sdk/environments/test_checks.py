@@ -11,7 +11,7 @@ import torch
 from torch import nn
 
 from zarathustra import Episodes, Invalid
-from zarathustra.sdk.environments.checks import validate_environment
+from zarathustra.sdk.environments.checks import score_original, validate_environment
 from zarathustra.sdk.environments.evaluator import write_test
 from zarathustra.sdk.environments.factory import build_environment
 
@@ -61,6 +61,19 @@ def test_state_in_a_package_is_found_and_the_package_is_left_alone(kit, tmp_path
         validate_environment(test, make)
     assert sys.modules["calendar_lab"] is lab
     assert type(make().unwrapped).days == days
+
+
+def test_weekday_that_a_seed_restarts_is_refused_though_the_return_is_the_same(kit):
+    with pytest.raises(Invalid, match="other first observations when `reset` gets a seed"):
+        kit.check(nn.Linear(4, 2), kit.restarted_week)
+
+
+@pytest.mark.filterwarnings("ignore:.*out of date")
+def test_return_that_differs_from_the_operators_is_refused(kit):
+    model, episodes = nn.Linear(4, 2), Episodes(count=4)
+    test = write_test(kit.unseeded, kit.unseeded(), episodes, model, None, [])
+    with pytest.raises(Invalid, match="when one environment plays episode after episode"):
+        score_original(model, test, kit.unseeded, episodes)
 
 
 def pendulum(kit, **options):

@@ -210,7 +210,7 @@ def test_wrappers_that_operators_lack_are_named(kit, make):
 
 
 def test_repeated_warning_of_an_environment_is_shown_once(kit, tmp_path):
-    with pytest.warns(Warning, match="out of date") as shown, pytest.raises(Invalid, match="remembers earlier"):
+    with pytest.warns(Warning, match="out of date") as shown, pytest.raises(Invalid, match="gets a seed"):
         create(tmp_path, torch.nn.Linear(4, 2), kit.unseeded)
     assert sum("out of date" in str(warning.message) for warning in shown) == 1
 

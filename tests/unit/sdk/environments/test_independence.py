@@ -12,6 +12,7 @@ from zarathustra.sdk.environments import independence
 from zarathustra.sdk.environments.differences import have_different_means, is_far_below, is_recovered
 from zarathustra.sdk.environments.playing import POLICY_EPISODES, Player, summarize_observation
 from zarathustra.sdk.environments.sources import opening
+from zarathustra.sdk.environments.unseeded import require_same_episodes_without_seed
 
 STEPS = 4
 EXPERT_ACTION = 9  # which no random action equals
@@ -25,6 +26,9 @@ NOISE = {
     "fixed": lambda env: env.fixed.random(),
     "fixed global": lambda env: env.module.fixed.random(),
     "reseeded": lambda env: np.random.seed(env.steps) or np.random.normal(),
+    "private": lambda env: env.private.normal(),
+    "seeded global": lambda _env: np.random.normal(),
+    "shifted seed": lambda env: env.np_random.normal(),
     "none": lambda _env: 0.0,
 }
 
@@ -33,12 +37,19 @@ class Lab:
     """Keeps every kind of state, of which `bonus` chooses what reaches the rewards."""
 
     def __init__(self, module, noise, bonus):
-        self.module, self.noise, self.bonus = module, NOISE[noise], bonus
+        self.module, self.kind, self.noise, self.bonus = module, noise, NOISE[noise], bonus
         self.unseeded, self.fixed = np.random.default_rng(), random.Random(1)
         self.episodes = self.expert_steps = self.last_action = 0
 
-    def reset(self, seed):
-        self.np_random, self.steps = np.random.default_rng(seed), 0
+    def reset(self, seed=None):
+        if seed is not None:
+            self.np_random = np.random.default_rng(seed + 1 if self.kind == "shifted seed" else seed)
+            self.private, self.first_seed = np.random.RandomState(seed), seed
+            self.day, self.hour = -1, 0
+            if self.kind == "seeded global":
+                np.random.seed(seed)
+        self.seed, self.steps = seed, 0
+        self.day += 1
         self.episodes += 1
         self.module.episodes += 1
         self.module.stock = 10
@@ -46,6 +57,8 @@ class Lab:
 
     def step(self, action):
         self.steps += 1
+        self.hour += 1
+        self.action = action
         self.module.stock -= 1
         reward = action + self.bonus(self)
         self.expert_steps += action == EXPERT_ACTION
@@ -73,9 +86,12 @@ def fixed_effort(monkeypatch):
     monkeypatch.setattr(independence, "MAX_EPISODES", 32)
 
 
-@pytest.mark.parametrize("noise", ["np_random", "numpy", "random", "unseeded", "unseeded global"])
+@pytest.mark.parametrize(
+    "noise", ["np_random", "numpy", "random", "unseeded", "unseeded global", "private", "seeded global", "shifted seed"]
+)
 def test_any_generator_and_a_harmless_counter_pass(noise):
     independence.require_independent_episodes(PLAYER, source(noise), 16)
+    require_same_episodes_without_seed(PLAYER, source(noise))
     independence.require_varied_episodes(PLAYER, source(noise))
     independence.require_same_environment(PLAYER, source(noise), source(noise))
 
@@ -84,6 +100,7 @@ def test_sticky_action_that_survives_a_reset_passes():
     sticky = source(bonus=lambda env: env.last_action * (env.np_random.random() < 0.2))
     assert independence._compare_reused_with_new(PLAYER, sticky, 16)
     independence.require_independent_episodes(PLAYER, sticky, 16)
+    require_same_episodes_without_seed(PLAYER, sticky)
 
 
 @pytest.mark.parametrize(
@@ -105,6 +122,40 @@ def test_sticky_action_that_survives_a_reset_passes():
 def test_state_between_episodes_is_refused(noise, bonus):
     with pytest.raises(Invalid, match=r"when it is new than when it is reused.*np_random"):
         independence.require_independent_episodes(PLAYER, source(noise, bonus), 16)
+
+
+@pytest.mark.parametrize("noise", ["np_random", "numpy", "seeded global", "shifted seed"])
+@pytest.mark.parametrize(
+    "bonus",
+    [
+        pytest.param(lambda env: env.day % 7 / 1000, id="weekday with a tiny effect"),
+        pytest.param(lambda env: env.day == 20, id="one holiday"),
+        pytest.param(lambda env: env.hour > 50, id="clock that counts steps"),
+        pytest.param(lambda env: env.action == EXPERT_ACTION and env.day % 7, id="weekday for a good policy"),
+    ],
+)
+def test_counter_that_a_seed_restarts_is_refused_though_only_rewards_show_it(noise, bonus):
+    with pytest.raises(Invalid, match="other rewards when `reset` gets a seed"):
+        require_same_episodes_without_seed(PLAYER, source(noise, bonus))
+
+
+@pytest.mark.parametrize(
+    ("noise", "bonus"),
+    [
+        pytest.param("private", lambda env: env.action == env.day % 3, id="same mean for random actions"),
+        pytest.param("unseeded", lambda env: env.action == env.day % 3, id="noise that cannot be repeated"),
+        pytest.param("private", lambda env: 9 * (0, 1, -1)[env.day % 3], id="same mean for all actions"),
+        pytest.param("np_random", lambda env: env.seed is None and env.np_random.integers(7), id="no counter"),
+    ],
+)
+def test_seed_that_changes_the_distribution_of_rewards_is_refused(noise, bonus):
+    with pytest.raises(Invalid, match="other average observations or rewards when `reset` gets a seed"):
+        require_same_episodes_without_seed(PLAYER, source(noise, bonus))
+
+
+def test_week_that_starts_on_a_random_day_passes():
+    week = source("none", lambda env: (env.day + np.random.default_rng(env.first_seed).integers(7)) % 7)
+    require_same_episodes_without_seed(PLAYER, week)
 
 
 @pytest.mark.parametrize("noise", ["np_random", "unseeded"])

@@ -137,9 +137,11 @@ def select_newest_successor(project_id: int, predecessors: Mapping[int, int | No
     return max(family)
 
 
-def build_successor_command(project_id: int, *, goal: float | None = None, reward: str = "") -> str:
+def build_successor_command(
+    project_id: int, *, goal: float | None = None, reward: str = "", is_environment: bool = False
+) -> str:
     """Return the command that starts a new continuous project from this one's champion."""
     value = "VALUE" if goal is None else goal
     amount = f'"{reward}"' if reward else "AMOUNT"
-    files = "--module FILE:CLASS --evaluator FILE"
+    files = "--module MODEL --env ENV" if is_environment else "--module FILE:CLASS --evaluator FILE"
     return f"zarathustra project init FOLDER --after {project_id} {files} --goal {value} --reward {amount}"

@@ -28,9 +28,18 @@ class StatusLine:
         self._next_plain_line = self._started
         self._has_shown_detail = False
         self._step, self._detail = step, ""
+        self._passes = 0
 
     def set_step(self, step: str) -> None:
         self._step, self._detail = step, ""
+        self._passes = 0
+
+    def set_rounds(self, done: int, total: int) -> None:
+        """Show the round, and the pass if the step has started its count again, as for a second model."""
+        if done == 1:
+            self._passes += 1
+        rounds = f"round {done} of {total}"
+        self.set_detail(f"pass {self._passes}, {rounds}" if self._passes > 1 else rounds)
 
     def set_detail(self, detail: str) -> None:
         self._detail = detail
@@ -103,7 +112,7 @@ def report_step(step: str) -> None:
 def report_rounds(done: int, total: int) -> None:
     """Report that the current step has finished `done` of its `total` rounds."""
     if line := _ACTIVE.get():
-        line.set_detail(f"round {done} of {total}")
+        line.set_rounds(done, total)
 
 
 def show_detail(text: str) -> None:

@@ -61,3 +61,16 @@ def test_reports_are_shown_only_within_the_block(capsys: pytest.CaptureFixture[s
     assert out == ""
     assert [line.partition(" (")[0] for line in err.splitlines()][:2] == ["reading", "scoring: round 1 of 32"]
     assert "round 2" not in err
+
+
+def test_count_that_starts_again_within_a_step_names_its_pass():
+    stream, clock = io.StringIO(), iter(range(0, 1000, 10))
+    line = StatusLine(stream, "scoring", lambda: next(clock))
+    for done in (1, 2, 1, 2):
+        line.set_rounds(done, 2)
+    line.draw()
+    line.set_step("checking")
+    line.set_rounds(1, 2)
+    line.draw()
+    shown = [text.partition(" (")[0] for text in stream.getvalue().splitlines()]
+    assert shown == ["scoring: round 1 of 2", "scoring: pass 2, round 2 of 2", "checking: round 1 of 2"]

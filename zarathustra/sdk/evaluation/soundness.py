@@ -38,7 +38,8 @@ MANY_CLIPPED: Final = 0.05
 SAME_SCORE: Final = "every model has the same score, whatever it predicts"
 SAME_DATA: Final = "every seed gives the same test data, so a model that memorizes them would win"
 SAME_INPUTS: Final = (
-    "The model gets the same inputs for every seed, so it can overfit them: draw the inputs from `rng`."
+    "The model gets the same inputs for every seed, so it can overfit them: draw the inputs from `rng`, or an "
+    "environment's start from `self.np_random`."
 )
 SAME_ROUNDS: Final = Objection("Every round has the same score: make sure that the test data come from `rng`.")
 NEEDS_POSITIVE_SCORE: Final = "A winner needs a score above 0. If yours is a negated loss, lower min_gain."

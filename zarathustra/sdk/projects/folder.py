@@ -162,7 +162,7 @@ def require_empty(folder: Path) -> None:
     try:
         ignored = SYSTEM_FILES | {path.name for path in _list_leftovers(folder)}
         if folder.exists() and (not folder.is_dir() or {path.name for path in folder.iterdir()} - ignored):
-            raise Invalid(Reason.FILE_EXISTS, "the folder is not empty", path=folder)
+            raise Invalid(Reason.FILE_EXISTS, "the folder is not empty: choose a new one, or move it away", path=folder)
     except OSError as error:
         raise Invalid(Reason.UNREADABLE, "cannot list the folder", path=folder, error=error.strerror) from error
 

@@ -131,9 +131,14 @@ def check_pulled_code(packages: Packages) -> list[str]:
     return warnings
 
 
+def is_environment_test(evaluator: bytes) -> bool:
+    """Return whether `env=` has written an evaluator."""
+    return b"\nENVIRONMENT = " in evaluator and b"make_env" in evaluator
+
+
 def describe_environment(evaluator: bytes) -> str:
     """Return the brief's advice for an evaluator that `env=` has written, or else ""."""
-    return ENVIRONMENT_ADVICE if b"\nENVIRONMENT = " in evaluator and b"make_env" in evaluator else ""
+    return ENVIRONMENT_ADVICE if is_environment_test(evaluator) else ""
 
 
 def write_brief_section(packages: Packages) -> str:

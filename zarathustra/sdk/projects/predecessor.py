@@ -20,6 +20,7 @@ from zarathustra.sdk.network.client import Reader
 from zarathustra.sdk.network.polling import poll
 from zarathustra.sdk.projects.definition import Artefacts, Terms
 from zarathustra.sdk.projects.objections import OVERRIDE, Objector
+from zarathustra.sdk.projects.packed_code import is_environment_test
 from zarathustra.sdk.projects.scoring import is_in_competition
 from zarathustra.store.unixfs import compute_cid
 
@@ -130,7 +131,8 @@ class PredecessorCheck:
 
     def _advise_successor(self, project_id: ProjectId) -> str:
         reward = self.terms.currency.format(self.terms.max_reward)
-        command = build_successor_command(project_id, goal=self.artefacts.spec.measure.goal, reward=reward)
+        goal, is_environment = self.artefacts.spec.measure.goal, is_environment_test(self.artefacts.evaluator)
+        command = build_successor_command(project_id, goal=goal, reward=reward, is_environment=is_environment)
         return f"Start from the champion in a new folder, with `{command}`."
 
 

@@ -31,6 +31,7 @@ from zarathustra.sdk.projects.definition import Artefacts, Terms
 from zarathustra.sdk.projects.download import fetch_spec
 from zarathustra.sdk.projects.listing import fetch_market_warnings
 from zarathustra.sdk.projects.objections import OVERRIDE, Objector
+from zarathustra.sdk.projects.packed_code import is_environment_test
 from zarathustra.sdk.projects.predecessor import count_queued, describe_queue
 from zarathustra.store.unixfs import compute_cid
 from zarathustra.telemetry.status_line import report_step
@@ -162,7 +163,8 @@ class SiblingCheck:
 
     async def _explain(self, sibling: Sibling, gain: int) -> str:
         format_amount, goal = self.terms.currency.format, self.artefacts.spec.measure.goal
-        command = build_successor_command(sibling.project_id, goal=goal, reward=format_amount(self.terms.max_reward))
+        reward, is_environment = format_amount(self.terms.max_reward), is_environment_test(self.artefacts.evaluator)
+        command = build_successor_command(sibling.project_id, goal=goal, reward=reward, is_environment=is_environment)
         cure = f"Start from it in a new folder, with `{command}`."
         with suppress(ZarathustraError):  # a successor leaves a collapsed champion behind, so that would not help
             if (await review_champions(self.reader, sibling.project_id)).has_collapsed:

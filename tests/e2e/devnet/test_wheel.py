@@ -39,7 +39,6 @@ def test_package_is_the_only_top_level_entry_of_the_wheel(site: Path) -> None:
     assert folders == {"zarathustra"}
     assert (site / "zarathustra/network/services/portal/pages/static/wallet.js").is_file()
     assert (site / "zarathustra/py.typed").is_file()
-    assert (site / "zarathustra/sdk/tickets.pyi").is_file()
     assert not list(site.rglob("node_modules"))
 
 

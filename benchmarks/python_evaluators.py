@@ -26,6 +26,7 @@ import torch
 import zarathustra
 from tests.kit.paths import ROOT
 from zarathustra.core.types import Seed
+from zarathustra.formats.score_scale import find_score_scale
 from zarathustra.scoring.jobs import ScoringJob
 from zarathustra.scoring.scorer import Scorer
 from zarathustra.sdk.evaluation.durability import profile_round
@@ -42,12 +43,14 @@ async def compare(source: Path, folder: Path, module: torch.nn.Module) -> str:
     declared = files.spec.python_evaluator
     job = ScoringJob(files.architecture, files.evaluator, files.parameters, rounds, Seed(bytes(32)), base=files.base)
     evaluator = runpy.run_path(str(source / "evaluator.py"))
+    scale = find_score_scale(files.evaluator)
+    runs = rounds * (scale.repeats if scale else 1)  # a round repeats a small `evaluate`
     ours, theirs = [], []
     async with Scorer() as scorer:
         if (profile := await profile_round(scorer.score, job)) is None:  # this also starts the processes
             raise SystemExit(f"the evaluator of {source.name} fails")
         for _ in range(RUNS):
-            theirs.append(measure_torch(evaluator, module, rounds, declared.samples))
+            theirs.append(measure_torch(evaluator, module, runs, declared.samples))
             started = read_cpu_seconds()
             await scorer.score(job)
             ours.append(read_cpu_seconds() - started)
@@ -55,7 +58,7 @@ async def compare(source: Path, folder: Path, module: torch.nn.Module) -> str:
     return f"| `{source.name}` | {size} | {median(theirs):.2f} s | {median(ours):.2f} s |"
 
 
-def measure_torch(evaluator: dict[str, Any], module: torch.nn.Module, rounds: int, samples: int) -> float:
+def measure_torch(evaluator: dict[str, Any], module: torch.nn.Module, runs: int, samples: int) -> float:
     def model(*inputs: Any) -> Any:
         outputs = module(*(torch.as_tensor(one, dtype=torch.float32) for one in inputs))
         return tuple(one.numpy() for one in outputs) if isinstance(outputs, tuple) else outputs.numpy()
@@ -66,7 +69,7 @@ def measure_torch(evaluator: dict[str, Any], module: torch.nn.Module, rounds: in
 
     started = time.process_time()
     with torch.inference_mode():
-        for number in range(rounds):
+        for number in range(runs):
             evaluator.get("evaluate", compute_accuracy)(model, np.random.default_rng(number))
     return time.process_time() - started
 

@@ -5,7 +5,8 @@ import re
 
 def find_model_words(text: str) -> list[str]:
     """Return each phrase that treats a file of predictions as the model that it is stored as."""
-    return re.findall(r"(?i).{0,40}\b(?:models?|dummy|lookup table)\b.{0,40}", " ".join(text.split()))
+    prose = " ".join(text.split()).replace("`model` (--baseline-file)", "")  # that is the name of Python's argument
+    return re.findall(r"(?i).{0,40}\b(?:models?|dummy|lookup table)\b.{0,40}", prose)
 
 
 def find_chain_words(text: str) -> list[str]:

@@ -78,6 +78,11 @@ class Reason(Enum):
     BAD_HEADER = _parameters(
         "bad_header", "safetensors header wrong", "The safetensors header is malformed or too long."
     )
+    BAD_SEAL = _parameters(
+        "bad_seal",
+        "sealed model not accepted",
+        "The encrypted file is damaged, or was sealed for another submission or other operators; submit it again.",
+    )
     NOT_FINITE = _parameters("not_finite", "NaN or infinity", "A parameter or an output is not a finite number.")
     OUT_OF_RANGE = _parameters(
         "out_of_range", "value out of range", "A parameter or score lies outside its allowed range."

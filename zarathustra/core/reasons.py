@@ -205,7 +205,10 @@ class Reason(Enum):
         "The published report does not state the evaluation.",
     )
     SCORE_MISMATCH = _task(
-        "score_mismatch", "scores differ", "The attester's own evaluation differs beyond the tolerance."
+        "score_mismatch",
+        "scores differ",
+        "An attester's own evaluation, or that of `verify`, differs beyond the tolerance. Under a Python evaluator, "
+        "that does not prove the verdict false.",
     )
     ALREADY_VOTED = _task(
         "already_voted", "other vote already signed", "The vote log has another vote on this attempt."

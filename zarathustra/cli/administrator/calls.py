@@ -125,6 +125,8 @@ def resolve(task: bytes, is_overturned: bool | None, **options: Any) -> None:
 
     If the verdict is overturned, the reward returns to the pool, the verdict's signers are slashed, and the disputer
     gets its bond back with a fixed reward. If it is upheld, the winner gets the reward and the dispute bond.
+
+    Follow docs/guides/disputes.md first, because an owner's Python evaluator can make an honest verdict look false.
     """
     if is_overturned is None:  # click does not enforce `required` for a boolean flag
         raise click.UsageError("pass your ruling: --overturned or --upheld")

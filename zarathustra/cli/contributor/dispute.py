@@ -21,10 +21,10 @@ from zarathustra.sdk.network.config import Network
 def dispute(network: Network, account: Account, project_id: int, index: int, as_json: bool) -> None:
     """Dispute the verdict that made submission INDEX the champion. This costs a bond, which the network sets.
 
-    You can dispute only while the reward is withheld. Run `zarathustra verify` first to see whether the verdict is
-    wrong. If the resolver overturns it, you get the bond back with a reward, and the operators that signed it are
-    slashed. In a competition, the claim then loses its bond and the whole prize, and the next claim gets its turn. If
-    the verdict stands, the submission's author gets your bond.
+    You can dispute only while the reward is withheld. First check the verdict as docs/guides/disputes.md describes. If
+    the resolver overturns it, you get the bond back with a reward, and the operators that signed it are slashed. In a
+    competition, the claim then loses its bond and the whole prize, and the next claim gets its turn. If the verdict
+    stands, the submission's author gets your bond.
     """
 
     async def send_dispute(client: Client) -> tuple[Receipt, TaskId, Wei]:

@@ -32,6 +32,9 @@ def verify(network: Network, subject: str, submission: int | None, save: Path | 
     current champion. The command checks the seed, votes, report, scores and outcome, and in a competition also the test
     set, the claim and the reward. It uses the same entries, data and code as the operators. The exit status is 1 if a
     check fails.
+
+    A Python evaluator can depend on the clock or the machine, so other scores do not prove its verdict false. Before
+    you dispute it, follow docs/guides/disputes.md.
     """
     chosen = {}
     if submission is None and subject.isdecimal() and not Path(subject).is_file():

@@ -1,16 +1,22 @@
-"""Innocent reasons why a Python evaluator's scores on this machine can differ from the operators'."""
+"""Why a Python evaluator's scores on this machine can differ from those of honest operators.
+
+The owner's code can read the clock or recognize the machine. An owner could thus make an honest win look false, dispute
+it, and have its signers slashed. Other scores are therefore never proof by themselves.
+"""
 
 import re
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from typing import Final
 
 from zarathustra.core.errors import Invalid
+from zarathustra.core.formatting.dates import format_date
 from zarathustra.formats.architecture import ARCHITECTURE_4
 from zarathustra.formats.limits import MAX_REPORT_BYTES
 from zarathustra.formats.opt_in import list_used_formats
 from zarathustra.formats.strict_json import parse_object
 from zarathustra.formats.versions import has_goal
 from zarathustra.scoring.provenance import describe_platform
+from zarathustra.system.manual import link_pages
 from zarathustra.wire.evaluator import EvaluateRequest
 
 _FIXED_SPAWN: Final = b"""
@@ -25,6 +31,15 @@ _LIBRARY: Final = re.compile(r"\b(numpy|scipy) (\d[\da-z.]{0,20})", re.ASCII)
 _BLOCKED: Final = re.compile(r"line \d+: (ModuleNotFoundError|ImportError|PermissionError)")
 
 
+@dataclass(frozen=True)
+class PythonRun:
+    """A task's Python evaluator, and the Unix times of the seed block and the verdict, between which it ran."""
+
+    evaluator: bytes
+    seed_time_s: int
+    verdict_time_s: int
+
+
 def build_earlier_request(request: EvaluateRequest) -> EvaluateRequest | None:
     """Return a request that is scored as up to release 0.6.0, or None if those releases lack its format.
 
@@ -35,8 +50,19 @@ def build_earlier_request(request: EvaluateRequest) -> EvaluateRequest | None:
     return replace(request, evaluator=request.evaluator + _FIXED_SPAWN)
 
 
-def explain_difference(report: bytes, evaluator: bytes) -> str:
-    """Return why this machine may be unable to repeat an honest report, or "" if no reason is known."""
+def explain_difference(report: bytes, run: PythonRun) -> str:
+    """Return why this machine may be unable to repeat an honest report, and how to find out."""
+    general = (
+        "the owner's Python evaluator can depend on the clock or the machine, so this proves nothing by itself. "
+        f"Operators ran it between {format_date(run.seed_time_s)} and {format_date(run.verdict_time_s)}. Before you "
+        f"dispute or overturn the verdict, replay it as {link_pages('docs/guides/disputes.md')} describes"
+    )
+    software = _explain_other_software(report, run.evaluator)
+    return f"{software}. Besides, {general}" if software else general
+
+
+def _explain_other_software(report: bytes, evaluator: bytes) -> str:
+    """Return how the operators' software differs from this machine's, or "" if the report shows no difference."""
     try:
         document = parse_object(report, max_bytes=MAX_REPORT_BYTES)
     except Invalid:

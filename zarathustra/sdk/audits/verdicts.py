@@ -22,6 +22,7 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from typing import Final
 
+from zarathustra.chain.calls import LATEST, build_header_call
 from zarathustra.chain.events.search import EventSearch
 from zarathustra.chain.port import Deployment, SeedHeader
 from zarathustra.chain.posted import PostedCertificate, fetch_posted
@@ -46,9 +47,11 @@ from zarathustra.formats.limits import (
     MAX_PARAMETERS_BYTES,
     MAX_REPORT_BYTES,
 )
+from zarathustra.formats.model_file import validate_submission
+from zarathustra.formats.open_architecture import parse_any_architecture
 from zarathustra.formats.python_evaluator import is_python  # noqa: TID251
 from zarathustra.formats.report import check_report, compute_scores
-from zarathustra.sdk.audits.python_scores import build_earlier_request, explain_difference
+from zarathustra.sdk.audits.python_scores import PythonRun, build_earlier_request, explain_difference
 from zarathustra.sdk.evaluation.dry_runs import Evaluate, evaluate_jailed, judge
 from zarathustra.sdk.network.client import Reader
 from zarathustra.sdk.projects.download import fetch_referenced_file
@@ -99,7 +102,7 @@ class Evidence:
     outcome: Outcome
     claimed: ClaimEvidence | None = None
     checked: Competition | None = None  # set if the submission is the check of this competition's test set
-    python_evaluator: bytes = b""  # the owner's code, if the project is scored by it
+    python_run: PythonRun | None = None  # set if the owner's code decides the scores
     cap: CapEvidence | None = None
 
     @property
@@ -161,7 +164,7 @@ async def collect_evidence(
         outcome=(await reader.market.fetch_submission(project_id, index)).outcome,
         claimed=await _fetch_claim_evidence(reader, project, competition, task, last.block_number),
         checked=competition if competition.is_check(index) else None,
-        python_evaluator=request.evaluator if is_python(request.evaluator) else b"",
+        python_run=await _fetch_python_run(reader, request, Scores.of(posted.evaluation), task, last.block_number),
         cap=await fetch_cap_evidence(reader, project_id, index, posted.evaluation.challenger_score, last.block_number),
     )
 
@@ -195,6 +198,28 @@ async def fetch_cap_evidence(
         raise Retry(Reason.STALE_HEAD, "the project granted a reward while its events were read")
     unpaid = compute_unpaid(project, Ledger(project.baseline_score, project.rewards_paid - since), score)
     return CapEvidence(project, unpaid, await search.find_reward(project_id, index, settled_at))
+
+
+async def _fetch_python_run(
+    reader: Reader, request: EvaluateRequest, theirs: Scores, task: Task, settled_at: BlockNumber | None
+) -> PythonRun | None:
+    """Return None if the owner's code has no say: it is not Python, or operators scored a file that is no model."""
+    if not is_python(request.evaluator) or (theirs.code is Code.VALID and not _is_model(request)):
+        return None
+    first, last = await reader.rpc.call_many(
+        [build_header_call(one) for one in (task.seed_block, settled_at or LATEST)]
+    )
+    if first is None or last is None:
+        raise Retry(Reason.STALE_HEAD, "the node lacks the task's blocks")
+    return PythonRun(request.evaluator, first.timestamp_s, last.timestamp_s)
+
+
+def _is_model(request: EvaluateRequest) -> bool:
+    try:
+        validate_submission(parse_any_architecture(request.architecture), request.challenger)
+    except Invalid:
+        return False
+    return True
 
 
 async def _fetch_claim_evidence(
@@ -270,7 +295,8 @@ def _check_scores(evidence: Evidence) -> None:
     theirs = Scores.of(evidence.posted.evaluation)
     if scores_agree(evidence.ours, theirs, evidence.task.input.tolerance):
         return
-    if evidence.python_evaluator and (cause := explain_difference(evidence.report, evidence.python_evaluator)):
+    if evidence.python_run is not None:
+        cause = explain_difference(evidence.report, evidence.python_run)
         message = f"the scores differ, but the verdict may be honest: {cause}"
         raise Invalid(Reason.SCORE_MISMATCH, message, ours=evidence.ours, theirs=theirs)
     raise _wrong_verdict_error("this machine computes different scores", ours=evidence.ours, theirs=theirs)

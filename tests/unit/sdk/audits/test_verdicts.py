@@ -13,6 +13,7 @@ from zarathustra.core.outcomes import Code, Outcome
 from zarathustra.core.promotion import Scores
 from zarathustra.core.types import Cid, Micro
 from zarathustra.scoring.provenance import describe_platform
+from zarathustra.sdk.audits.python_scores import PythonRun
 from zarathustra.sdk.audits.verdicts import CHECKS, Evidence, check_evidence
 
 
@@ -72,10 +73,12 @@ def test_tampered_signed_scores_fail_every_dependent_check() -> None:
     [
         ({"engine": "float32; Linux, numpy 1.2.3, scipy 0.9"}, r"^score_mismatch: .*`pip install numpy==1.2.3`"),
         ({"detail": "line 2: ModuleNotFoundError: No module named 'numpy.ma'"}, r"^score_mismatch: .*up to 0.6.0"),
-        ({"engine": describe_platform(), "detail": "line 2: ZeroDivisionError"}, "^wrong_verdict"),
+        ({"engine": describe_platform(), "detail": "line 2: ZeroDivisionError"}, "^score_mismatch: .* the clock"),
     ],
 )
-def test_python_scores_from_other_software_are_neither_confirmed_nor_called_wrong(stated: dict, expected: str) -> None:
+def test_differing_python_scores_are_neither_confirmed_nor_called_wrong(stated: dict, expected: str) -> None:
     evidence = replace(build_evidence(), ours=Scores(Code.VALID, 1, 2, 0), report=json.dumps(stated).encode())
     assert check_evidence(evidence)["scores"].startswith("wrong_verdict")
-    assert re.search(expected, check_evidence(replace(evidence, python_evaluator=b"import numpy"))["scores"])
+    problem = check_evidence(replace(evidence, python_run=PythonRun(b"import numpy", 12, 60)))["scores"]
+    assert re.search(expected, problem)
+    assert "between 1970-01-01 00:00:12 UTC and 1970-01-01 00:01 UTC" in problem

@@ -14,7 +14,7 @@ The keeper reads its own RPC node instead of Kafka, which splits the projects be
 """
 
 import asyncio
-from collections.abc import Awaitable, Callable, Collection, Iterable, Sequence
+from collections.abc import Awaitable, Callable, Iterable, Sequence
 from dataclasses import dataclass, replace
 from functools import partial
 from typing import NamedTuple, Protocol, TypeVar
@@ -22,6 +22,8 @@ from typing import NamedTuple, Protocol, TypeVar
 from services.performer.backoff import Backoff
 from services.performer.competitions import CompetitionWatcher
 from services.performer.restaking import RestakingWatcher, SourceCall
+from zarathustra.chain.events.project_events import ProjectEvent
+from zarathustra.chain.events.window import REORG_DEPTH
 from zarathustra.chain.market import BASELINE_INDEX
 from zarathustra.chain.port import Receipt, TaskReader, TaskSender
 from zarathustra.chain.stored import StoredProject, WithheldRewardRef
@@ -47,6 +49,8 @@ MAX_AT_ONCE = 32  # concurrent calls, each with at most one transaction; more wo
 MAX_BASELINES = 32  # expired baselines whose files one sweep tries to download
 FILES_SECONDS = 10.0  # timeout per baseline; our IPFS node keeps a partial download for the next try
 QUEUE_CALLS = ("advance", "skip", "settle")  # their backoff ends when the project's queue moves
+# The events that show it. Any other is too cheap: an owner could repeat it to make keepers waste gas on a gate.
+QUEUE_MOVES = ("SubmissionRevealed", "SubmissionReopened", "SubmissionSettled")
 
 T = TypeVar("T")
 Send = Callable[[], Awaitable[Receipt | None]]
@@ -72,7 +76,7 @@ class Market(Protocol):
 
     async def fetch_withheld_rewards(self) -> Sequence[WithheldRewardRef]: ...
 
-    async def fetch_moved_projects(self, first: BlockNumber, last: BlockNumber) -> Collection[ProjectId]: ...
+    async def fetch_project_events(self, first: BlockNumber) -> set[ProjectEvent]: ...
 
 
 @dataclass(frozen=True)
@@ -128,6 +132,7 @@ class Keeper:
         self._due: dict[ProjectId, BlockNumber] = {}
         self._due_calls: dict[tuple[object, ...], _DueCall] = {}  # by name and subject
         self._polls: dict[ProjectId, _PollSchedule] = {}  # idle projects, where work becomes due only as time passes
+        self._events: set[ProjectEvent] = set()  # the recent ones, which are handled
         self._deadlines: dict[TaskId, BlockNumber] = {}  # of open tasks
         self._running: dict[TaskId, ProjectId] = {}  # open tasks before their deadlines, which block their queues
         self._baselines_left = MAX_BASELINES  # in the current sweep
@@ -144,7 +149,8 @@ class Keeper:
 
     async def run(self, stop: asyncio.Event, *, sweep_blocks: int) -> None:
         """Send due maintenance transactions at each block until `stop` is set. Do a full scan every `sweep_blocks`."""
-        last_sweep = last_scan = BlockNumber(-sweep_blocks)
+        last_sweep = BlockNumber(-sweep_blocks)
+        last_scan: BlockNumber | None = None  # the head up to which the events are handled
         self._ports.clock.request_head()  # a replica that takes over may be idle
         async with watch(stop) as stopping:
             while await finishes_before(stopping, self._ports.clock.wait_for_next()):
@@ -152,11 +158,13 @@ class Keeper:
                 if await self._is_gas_too_expensive():
                     self._restart_turns(head)
                     continue
+                if last_scan is not None and await self._try_and_log(self._schedule_changed_projects(last_scan, head)):
+                    last_scan = head
                 if head - last_sweep >= sweep_blocks:
+                    if last_scan != head:
+                        self._polls.clear()  # without the events, any project may have changed
                     if await self._try_and_log(self._sweep()):
                         last_sweep = last_scan = head
-                elif await self._try_and_log(self._schedule_changed_projects(last_scan, head)):
-                    last_scan = head
                 await self._try_and_log(self._watch_competitions(head))
                 await self._try_and_log(self._send_due_calls(head))
                 if self._has_due_calls or last_scan != self._ports.clock.head:  # it may have moved meanwhile
@@ -196,15 +204,18 @@ class Keeper:
         await run_concurrently(lambda thing: self._try_and_log(do(thing)), things, at_once=MAX_AT_ONCE)
 
     async def _schedule_changed_projects(self, last_scan: BlockNumber, head: BlockNumber) -> None:
-        """Schedule an `advance` call for each project whose submission queue has changed since block `last_scan`.
+        """Schedule an `advance` call for each project that has a new event, and have the next sweep read it.
 
-        A reorg can hide a change from this query. The periodic scan of all projects then finds it.
+        Older blocks are searched too, because a reorg or a slow node can add an event to them.
         """
-        for project_id in await self._ports.market.fetch_moved_projects(BlockNumber(last_scan + 1), head):
+        events = await self._ports.market.fetch_project_events(BlockNumber(min(last_scan, head) - REORG_DEPTH))
+        for project_id, event_name, _ in sorted(events - self._events):
             self._polls.pop(project_id, None)
             self.poke(project_id)
-            for name in QUEUE_CALLS:
-                self._backoff.reset((name, project_id))
+            if event_name in QUEUE_MOVES:
+                for name in QUEUE_CALLS:
+                    self._backoff.reset((name, project_id))
+        self._events = events
 
     async def _watch_competitions(self, head: BlockNumber) -> None:
         watcher = self._ports.competitions

@@ -15,6 +15,7 @@ from tests.kit.chain.tasks import ATTEMPT_BLOCKS, MAX_ATTEMPTS, build_input, bui
 from tests.kit.derived import derive_bytes
 from tests.kit.scoring.fake_models import Artefacts
 from tests.kit.waiting import let_others_run, until
+from zarathustra.chain.events.project_events import ProjectEvent
 from zarathustra.chain.port import Posting, Receipt, SeedHeader
 from zarathustra.chain.sending.flights import GasTooExpensive
 from zarathustra.chain.stored import StoredProject, StoredTask, WithheldRewardRef
@@ -69,7 +70,7 @@ class FakeChain:
         self.projects: dict[ProjectId, StoredProject] = {}  # projects not listed here are always open
         self.withheld: set[WithheldRewardRef] = set()
         self.coming: tuple[Operator, ...] | None = operators.operators  # the next set; None if too early to seal
-        self.moves: set[tuple[int, ProjectId]] = set()  # (block, project) of each submission that was revealed or ended
+        self.events: set[tuple[int, ProjectId, str]] = set()  # the block, project and name of each
         self.refused_calls: set[tuple[str, ProjectId]] = set()  # keeper calls that always revert
         self.unreadable: set[TaskId] = set()  # reading these tasks fails, as if the response were malformed
         self.markets = {FIRST_MARKET}  # in the reader's deployment file
@@ -256,9 +257,13 @@ class FakeChain:
         self._check_reachable()
         return list(self.withheld)
 
-    async def fetch_moved_projects(self, first: BlockNumber, last: BlockNumber) -> set[ProjectId]:
+    async def fetch_project_events(self, first: BlockNumber) -> set[ProjectEvent]:
         self._check_reachable()
-        return {project_id for block, project_id in self.moves if first <= block <= last}
+        return {
+            ProjectEvent(project_id, name, self._hashes[block])
+            for block, project_id, name in self.events
+            if first <= block <= self.head
+        }
 
     # SealReader
 

@@ -29,7 +29,6 @@ from zarathustra.core.types import BlockNumber, Cid, ProjectId, SubmissionIndex,
 
 MAX_REMEMBERED_PROJECTS: Final = 1_000  # the oldest are evicted; flooding the cache costs a project each
 MAX_PREFETCHED: Final = 10_000  # logs; anybody can fill blocks with events
-MOVES: Final = ("SubmissionRevealed", "SubmissionReopened", "SubmissionSettled")  # these can unblock the queue
 
 F = TypeVar("F")
 
@@ -99,15 +98,6 @@ class ChainHistory:
         """Return a project's events of one type, from block `first` to the latest block."""
         market, last = self._deployment.get_market(project_id), (await fetch_head(self._rpc)).number
         return [fact async for fact in self._scan(market, fact_class, first, last, (_to_topic(project_id),))]
-
-    async def fetch_moved_between(self, first: BlockNumber, last: BlockNumber) -> set[ProjectId]:
-        """Return the projects in which a submission was revealed, reopened or settled in blocks `first` to `last`."""
-        moved = set[ProjectId]()
-        for market in self._deployment.markets.values():
-            hashes = tuple(market.abi.get_event(name).hash for name in MOVES)
-            async for log in self._scan_logs(market, hashes, first, last):
-                moved.add(ProjectId(int.from_bytes(log.topics[1], "big")))
-        return moved
 
     async def fetch_competitions_between(
         self, events: Collection[str], first: BlockNumber, last: BlockNumber

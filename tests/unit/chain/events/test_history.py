@@ -273,9 +273,7 @@ async def test_market_reader_reads_each_counter_from_its_own_contract(scene: Sce
 # ---- projects with new activity
 
 
-async def test_projects_with_revealed_reopened_or_settled_submissions_are_found(
-    scene: Scene,
-) -> None:
+async def test_every_recent_event_of_a_project_is_found(scene: Scene) -> None:
     first, last = BlockNumber(20), BlockNumber(30)
     other = ProjectId(PROJECT + 1)
     scene.node.events += [
@@ -285,7 +283,13 @@ async def test_projects_with_revealed_reopened_or_settled_submissions_are_found(
         (last, build_end(Outcome.IMPROVED)),
         (last, SubmissionCommitted(ProjectId(PROJECT + 3), FIRST, Address(bytes(20)), bytes(32))),
     ]
-    assert await scene.market.fetch_moved_projects(first, last) == {PROJECT, other}
+    assert {(event.project_id, event.name) for event in await scene.market.fetch_project_events(first)} == {
+        (PROJECT, "ProjectCreated"),
+        (PROJECT, "SubmissionRevealed"),
+        (other, "SubmissionReopened"),
+        (PROJECT, "SubmissionSettled"),
+        (PROJECT + 3, "SubmissionCommitted"),
+    }
 
 
 # ---- withheld rewards

@@ -25,6 +25,7 @@ from tests.kit.scoring.fake_models import Artefacts
 from tests.kit.signing.operators import OperatorKeys, make_keys, seal_operators
 from tests.kit.simulated_time import simulate
 from tests.kit.waiting import let_others_run, until, within
+from zarathustra.chain.events.project_events import ProjectEvent
 from zarathustra.chain.market import BASELINE_INDEX
 from zarathustra.chain.stored import StoredProject, WithheldRewardRef
 from zarathustra.core.errors import Invalid
@@ -196,8 +197,35 @@ async def test_project_is_advanced_without_a_sweep_after_a_submission_is_reveale
     site = await scene.start(STRANGER)
     await scene.driver.mine(2)
     scene.chain.pending_steps[PROJECT] = 1
-    scene.chain.moves.add((scene.chain.head + 1, PROJECT))
+    scene.chain.events.add((scene.chain.head + 1, PROJECT, "SubmissionRevealed"))
     await scene.driver.mine(2)
+    assert site.sender.advanced == [PROJECT]
+
+
+@pytest.mark.parametrize("depth", [-1, 0, 3], ids=["in the sweep's block", "logged late", "added by a reorg"])
+async def test_commit_to_a_quiet_project_is_followed_until_its_step_is_due(scene: Scene, depth: int) -> None:
+    """A new head has ten blocks of grace, so the first `advance` after a commit has nothing to do."""
+    scene.put_project(build_stored_project())
+    site = await scene.start(STRANGER, sweep_blocks=1)
+    await scene.driver.mine(40)  # the next poll is 25 blocks away
+    scene.put_project(build_stored_project(pending=1))
+    scene.chain.events.add((scene.chain.head - depth, PROJECT, "SubmissionCommitted"))
+    await scene.driver.mine(10)
+    scene.chain.pending_steps[PROJECT] = 1
+    await scene.driver.mine(2)
+    assert site.sender.advanced == [PROJECT]
+
+
+async def test_keeper_that_takes_over_again_reads_the_projects_that_changed_meanwhile(scene: Scene) -> None:
+    scene.put_project(build_stored_project())
+    site = await scene.start(STRANGER, sweep_blocks=1)
+    await scene.driver.mine(40)
+    site.stop.set()
+    await within(site.running)
+    scene.put_project(build_stored_project(pending=1))
+    scene.chain.pending_steps[PROJECT] = 1
+    site.running = asyncio.create_task(site.keeper.run(asyncio.Event(), sweep_blocks=1))
+    await scene.driver.mine(3)
     assert site.sender.advanced == [PROJECT]
 
 
@@ -205,7 +233,7 @@ async def test_project_that_changed_during_an_rpc_outage_is_advanced_without_a_s
     site = await scene.start(STRANGER)
     await scene.driver.mine(2)
     scene.chain.pending_steps[PROJECT] = 1
-    scene.chain.moves.add((scene.chain.head + 1, PROJECT))
+    scene.chain.events.add((scene.chain.head + 1, PROJECT, "SubmissionRevealed"))
     scene.chain.is_reachable = False
     await scene.driver.mine()
     scene.chain.is_reachable = True
@@ -246,7 +274,10 @@ async def test_keeper_backs_off_exponentially_until_the_queue_makes_progress(sce
     site.sender.mined = waste
     await scene.driver.mine(4 * FIRST_DELAY_BLOCKS)
     assert [(later - earlier) // FIRST_DELAY_BLOCKS for earlier, later in pairwise(blocks)] == [1, 2]
-    scene.chain.moves |= {(scene.chain.head + number, PROJECT) for number in (1, 2)}
+    scene.chain.events.add((scene.chain.head + 1, PROJECT, "SubmissionCommitted"))  # too cheap to end the backoff
+    await scene.driver.mine(3)
+    assert len(blocks) == 3
+    scene.chain.events.add((scene.chain.head + 1, PROJECT, "SubmissionSettled"))
     await scene.driver.mine(3)
     assert len(blocks) > 3
 
@@ -605,16 +636,17 @@ def test_idle_keeper_reads_the_events_that_came_while_it_was_busy() -> None:
     async def fetch_has_events(_first: BlockNumber) -> bool:
         return bool(events and events.pop())
 
-    async def scan_slowly(_first: BlockNumber, last: BlockNumber) -> list[ProjectId]:
+    async def scan_slowly(_first: BlockNumber) -> set[ProjectEvent]:
+        last = clock.head
         if last >= QUIET_BLOCKS:
             scanned.append(last)
         if len(scanned) == 1:
             events.append(last + 1)
             await clock.wait_for_next()
-        return []
+        return set()
 
     clock = BlockClock(chain.fetch_block_number, poll_seconds=2, fetch_has_events=fetch_has_events)
-    chain.fetch_moved_projects = scan_slowly
+    chain.fetch_project_events = scan_slowly
 
     async def play() -> None:
         site = await Scene(chain, ChainDriver(chain, clock)).start(KEYS[0], sweep_blocks=1_000)

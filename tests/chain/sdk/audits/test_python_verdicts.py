@@ -5,7 +5,7 @@ from dataclasses import replace
 import pytest
 
 from tests.kit.chain.accounts import open_account, publish
-from tests.kit.chain.market import ACCOUNTS, IMPROVED, OWNER
+from tests.kit.chain.market import ACCOUNTS, BOND, FEE, IMPROVED, OWNER
 from tests.kit.line_project import LINE_TERMS, build_artefacts, build_model
 from zarathustra.core.formatting.dates import format_date
 from zarathustra.core.outcomes import Code
@@ -23,7 +23,7 @@ async def fail_the_challenger(_request):
 
 @pytest.mark.parametrize("is_model", [True, False])
 async def test_win_is_called_false_only_if_the_file_is_no_model(market, is_model):
-    project_id = await publish(market, LINE_TERMS, artefacts=build_artefacts())
+    project_id = await publish(market, replace(LINE_TERMS, bond=BOND, fee=FEE), artefacts=build_artefacts())
     cid = await market.artefacts.add(build_model(0.1) if is_model else b"no model")
     index = await market.commit_and_reveal(project_id, cid)
     await market.certify(replace(IMPROVED, report_cid=await market.artefacts.add(b"{}")))

@@ -33,6 +33,7 @@ PROJECT_DESK: Final = "ProjectDesk"  # ModelSubmission runs its code; in the dep
 HOLDOUT_DESK: Final = "HoldoutDesk"  # Holdout runs its code from 0.5.0 on; in the deployment file from 0.6.0 on
 DEPLOYMENT_FACTORY: Final = "DeploymentFactory"  # creates the others, and has no role afterwards
 GATEWAYS: Final = "Gateways"  # belongs to no release: it can be added to any deployment
+OPERATOR_KEYS: Final = "OperatorKeys"  # likewise; operators need it before a market that seals models is admitted
 CONTRACTS: Final = (
     GOVERNANCE,
     ATTESTATION_CENTER,
@@ -296,7 +297,8 @@ def _error_entries() -> Mapping[bytes, Entry]:
     )
     entries = {entry.selector: entry for entry in builtin}
     folders = [entry.name for entry in _FOLDER.iterdir() if entry.is_dir()]
-    for name, folder in product((*CONTRACTS, EIGENLAYER_ADAPTER, GATEWAYS, DEPLOYMENT_FACTORY), (*folders, NEWEST)):
+    names = (*CONTRACTS, EIGENLAYER_ADAPTER, GATEWAYS, OPERATOR_KEYS, DEPLOYMENT_FACTORY)
+    for name, folder in product(names, (*folders, NEWEST)):
         if _FOLDER.joinpath(folder, f"{name}.json").is_file():
             entries |= load_abi(name, folder).errors
     return entries

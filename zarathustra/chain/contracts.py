@@ -5,7 +5,7 @@ call reverts, it raises Invalid(REVERTED) with the contract error's name in the 
 transaction, it raises Retry.
 """
 
-from collections.abc import Iterable
+from collections.abc import Collection, Iterable
 from dataclasses import dataclass
 from typing import Any, Final, TypeVar
 
@@ -51,8 +51,11 @@ GAS_FLOORS: Final = {
     "createGatedProject": gas_costs.PROJECT,
     "reveal": gas_costs.OPENING,
     "revealFor": gas_costs.OPENING,
+    "offer": gas_costs.OFFER,
+    "offerFor": gas_costs.OFFER,
     "advance": gas_costs.OPENING,
 }
+NO_KEY_DUE: Final = ("NoKeyDue",)
 MAX_COUNTED_PENDING: Final = 1_000  # keeps a commit's floor below any block's gas limit
 
 F = TypeVar("F")
@@ -118,6 +121,15 @@ class SendingContract:
         else:
             mined = await self._sender.send(transaction, may_restart=may_restart)
         return Executed(mined.receipt, self._decode_own_events(mined.logs))
+
+    async def send_unless_done(self, done: Collection[str], function: str, *arguments: object) -> Receipt | None:
+        """Send a call, or return None if it reverts with one of the Solidity errors that `done` names."""
+        try:
+            return (await self.send(function, *arguments)).receipt
+        except Invalid as error:
+            if error.details.get("error") not in done:
+                raise
+            return None
 
     async def simulate(self, function: str, *arguments: object, value: Wei = NO_VALUE) -> tuple[Any, ...]:
         """Simulate a function call from the sender at the latest block, and return its decoded results."""
@@ -410,6 +422,52 @@ class MarketContract:
         return (
             await self._bind_market(project_id).send("revealFor", project_id, index, parameters_cid, salt, signature)
         ).receipt
+
+    async def offer(
+        self,
+        project_id: ProjectId,
+        index: SubmissionIndex,
+        parameters_cid: Cid,
+        salt: bytes,
+        *,
+        price: Wei,
+        key_hash: bytes,
+        signature: EcdsaSignature | None = None,
+    ) -> Receipt:
+        """Reveal a sealed model's CID, its price and its key's hash, at any place in the queue. Needs contracts 0.12.0.
+
+        With the contributor's `signature` of `offer_digest`, any account can send it.
+        """
+        function, consent = ("offer", ()) if signature is None else ("offerFor", (signature,))
+        terms = project_id, index, parameters_cid, salt, price, key_hash
+        return (await self._bind_market(project_id).send(function, *terms, *consent)).receipt
+
+    async def validate_offer(
+        self,
+        project_id: ProjectId,
+        index: SubmissionIndex,
+        parameters_cid: Cid,
+        salt: bytes,
+        *,
+        price: Wei,
+        key_hash: bytes,
+        signature: EcdsaSignature | None = None,
+    ) -> None:
+        """Simulate `offer` and raise the same errors. No transaction is sent, but the RPC node sees the arguments."""
+        function, consent = ("offer", ()) if signature is None else ("offerFor", (signature,))
+        terms = project_id, index, parameters_cid, salt, price, key_hash
+        await self._bind_market(project_id).simulate(function, *terms, *consent)
+
+    async def publish_key(self, project_id: ProjectId, index: SubmissionIndex, key: bytes) -> Receipt | None:
+        """Publish a winner's key, which its reward waits for. Return None if the win needs no key any more.
+
+        The RPC node sees the key even if the call reverts, so call this only once the win has its confirmations.
+        """
+        return await self._bind_market(project_id).send_unless_done(NO_KEY_DUE, "publishKey", project_id, index, key)
+
+    async def undo_win(self, project_id: ProjectId, index: SubmissionIndex) -> Receipt | None:
+        """Undo a win that has had no key for KEY_BLOCKS. Return None if it has its key, or is undone already."""
+        return await self._bind_market(project_id).send_unless_done(NO_KEY_DUE, "undoWin", project_id, index)
 
     async def forfeit(self, project_id: ProjectId, index: SubmissionIndex) -> Receipt:
         """Abandon a submission without revealing its model, and lose one evaluation fee instead of the whole bond.

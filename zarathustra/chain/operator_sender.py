@@ -6,7 +6,7 @@ from typing import Final, NamedTuple, Protocol
 
 from zarathustra.chain import abi
 from zarathustra.chain.codec import decode, encode
-from zarathustra.chain.contracts import SendingContract, SignedVote
+from zarathustra.chain.contracts import MarketContract, SendingContract, SignedVote
 from zarathustra.chain.nodes.answers import Refused
 from zarathustra.chain.port import Deployment, Receipt, SeedHeader
 from zarathustra.chain.sending.service_sender import ServiceSender
@@ -132,6 +132,7 @@ class ChainTaskSender:
         self._center = SendingContract(sender, center)
         self._certificates = SharedSender(self._post_certificates, most=MAX_TOGETHER, would_succeed=self._would_accept)
         self._deployment = deployment
+        self._markets = MarketContract(sender, deployment)
         self._governance = SendingContract(sender, deployment.get_contract(abi.GOVERNANCE))
 
     @property
@@ -161,7 +162,7 @@ class ChainTaskSender:
         Raises Invalid(REVERTED, error=WrongInputHash) if the votes are for a different task input.
         """
         votes = [self._build_vote(vote, slot) for vote in (found.first, found.second)]
-        return await _send_unless_done(self._center, "NothingToSlash", "proveConflict", *votes, header.encoded)
+        return await self._center.send_unless_done(["NothingToSlash"], "proveConflict", *votes, header.encoded)
 
     async def advance(self, project_id: ProjectId, max_steps: int) -> Receipt | None:
         """Send the transaction that moves a project's submission queue forward. Return None if no step is due.
@@ -194,15 +195,23 @@ class ChainTaskSender:
 
     async def expire_task(self, task_id: TaskId) -> Receipt | None:
         """Expire an overdue task. Return None if it is already final. Raises Invalid(REVERTED) before its deadline."""
-        return await _send_unless_done(self._center, "TaskNotOpen", "expireTask", task_id)
+        return await self._center.send_unless_done(["TaskNotOpen"], "expireTask", task_id)
 
     async def release(self, project_id: ProjectId, index: SubmissionIndex) -> Receipt | None:
         """Release a withheld reward. Return None if already released. Raises Invalid(REVERTED) if it is too early."""
-        return await _send_unless_done(self._market_of(project_id), "NothingWithheld", "release", project_id, index)
+        return await self._market_of(project_id).send_unless_done(["NothingWithheld"], "release", project_id, index)
+
+    async def publish_key(self, project_id: ProjectId, index: SubmissionIndex, key: bytes) -> Receipt | None:
+        """Publish a confirmed winner's key. Return None if the win needs no key any more."""
+        return await self._markets.publish_key(project_id, index, key)
+
+    async def undo_win(self, project_id: ProjectId, index: SubmissionIndex) -> Receipt | None:
+        """Undo a win without a key. Return None if that is needless. Raises Invalid(REVERTED) if it is too early."""
+        return await self._markets.undo_win(project_id, index)
 
     async def close_project(self, project_id: ProjectId) -> Receipt | None:
         """Close an expired project. Return None if already closed. Raises Invalid(REVERTED) if it is too early."""
-        return await _send_unless_done(self._market_of(project_id), "ProjectNotOpen", "closeProject", project_id)
+        return await self._market_of(project_id).send_unless_done(["ProjectNotOpen"], "closeProject", project_id)
 
     async def withdraw_escrow(self, project_id: ProjectId) -> Receipt | None:
         """Credit a closed project's remaining funds to an owner who has not withdrawn them.
@@ -211,7 +220,7 @@ class ChainTaskSender:
         """
         try:
             market = self._market_of(project_id)
-            return await _send_unless_done(market, "NothingToWithdraw", "withdrawEscrow", project_id)
+            return await market.send_unless_done(["NothingToWithdraw"], "withdrawEscrow", project_id)
         except Invalid as error:
             if error.details.get("error") != "NotProjectOwner":
                 raise
@@ -219,7 +228,7 @@ class ChainTaskSender:
 
     async def seal_operator_set(self) -> Receipt | None:
         """Snapshot the operators and their stakes on chain. Return None if the last snapshot is too recent."""
-        return await _send_unless_done(self._governance, "SealedTooRecently", "sealOperatorSet")
+        return await self._governance.send_unless_done(["SealedTooRecently"], "sealOperatorSet")
 
     async def send_capped(
         self, contract: abi.Contract, function: str, args: Sequence[object], gas: int | GasUse
@@ -292,16 +301,6 @@ async def _send_capped(
         if error.reason is not Reason.REVERTED:
             raise
         raise Invalid(Reason.NO_EFFECT, f"{function} reverted", **error.details) from error
-
-
-async def _send_unless_done(contract: SendingContract, done: str, function: str, *arguments: object) -> Receipt | None:
-    """Send a call, or return None if it reverts with the Solidity error whose name is in `done`."""
-    try:
-        return (await contract.send(function, *arguments)).receipt
-    except Invalid as error:
-        if error.details.get("error") != done:
-            raise
-        return None
 
 
 def build_task_info(certificate: CertificateIssued) -> TaskInfo:

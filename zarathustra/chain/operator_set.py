@@ -1,4 +1,4 @@
-"""Parses a sealed operator set: a snapshot of operators and stakes, which is stored as a data contract's bytecode.
+"""Reads a sealed operator set: a snapshot of operators and stakes, which is stored as a data contract's bytecode.
 
 The layout, with lengths in bytes:
 
@@ -8,12 +8,29 @@ The layout, with lengths in bytes:
 The data ends with the highest occupied slot. Only the contract uses the header before the slots.
 """
 
+from dataclasses import dataclass
 from typing import Final
 
+from zarathustra.chain.abi import Contract
+from zarathustra.chain.calls import ViewCall, fetch_code, fetch_views
+from zarathustra.chain.nodes.answers import validate_results
+from zarathustra.chain.nodes.quantities import parse_data
+from zarathustra.chain.nodes.rpc import Rpc
 from zarathustra.core.errors import Retry
 from zarathustra.core.reasons import Reason
 from zarathustra.core.task import Operator, OperatorSet
-from zarathustra.core.types import MAX_OPERATORS, BlsPublicKey, OperatorId, SetVersion, Slot, Wei
+from zarathustra.core.types import (
+    MAX_OPERATORS,
+    ZERO_ADDRESS,
+    Address,
+    BlockHash,
+    BlockNumber,
+    BlsPublicKey,
+    OperatorId,
+    SetVersion,
+    Slot,
+    Wei,
+)
 
 SLOT_LENGTH: Final = 128
 HEADER_LENGTH: Final = 131
@@ -26,6 +43,32 @@ FIELD_MODULUS: Final = int(
 )
 COMPRESSED_FLAG: Final = 0x80
 LARGER_ROOT_FLAG: Final = 0x20
+
+
+@dataclass(frozen=True)
+class SealedSet:
+    """AvsGovernance's `SealedSet` struct: a summary of an operator set, and the address of its data contract."""
+
+    pointer: Address
+    sealed_at: BlockNumber
+    count: int
+    occupied: int  # bitmap of occupied slots
+    total_stake: Wei
+
+
+async def fetch_sealed_set(rpc: Rpc, governance: Contract, version: SetVersion, block: BlockHash) -> SealedSet:
+    """Return the summary of an operator set. Raises Retry(RPC_ERROR) if `block` does not have that version."""
+    view = ViewCall(governance, "sealedSet", (version,))
+    sealed = view.parse_struct((await fetch_views(rpc, block, [view]))[0], SealedSet)
+    if sealed.pointer == ZERO_ADDRESS:
+        raise Retry(Reason.RPC_ERROR, "operator set is not sealed on this node", version=version)
+    return sealed
+
+
+async def fetch_members(rpc: Rpc, version: SetVersion, sealed: SealedSet, block: BlockHash) -> OperatorSet:
+    """Return the operator set that a summary describes. Raises Retry(RPC_ERROR) if the two do not match."""
+    with validate_results(lambda result: _parse_set(parse_data(result), version, sealed)):
+        return _parse_set(await fetch_code(rpc, sealed.pointer, block), version, sealed)
 
 
 def parse_operator_set(version: SetVersion, blob: bytes) -> OperatorSet:
@@ -45,6 +88,13 @@ def compress_g1(x: bytes, y: bytes) -> BlsPublicKey:
     if int.from_bytes(y, "big") > FIELD_MODULUS // 2:
         flags |= LARGER_ROOT_FLAG
     return BlsPublicKey(bytes([x[0] | flags]) + x[1:])
+
+
+def _parse_set(code: bytes, version: SetVersion, sealed: SealedSet) -> OperatorSet:
+    operators = parse_operator_set(version, code)
+    if operators.total_stake != sealed.total_stake or len(operators.operators) != sealed.count:
+        raise Retry(Reason.RPC_ERROR, "the sealed operator set does not match its stored totals", version=version)
+    return operators
 
 
 def _parse_slot(slot: int, entry: bytes) -> Operator:

@@ -12,8 +12,9 @@ from zarathustra.chain.stored import StoredTask
 from zarathustra.core.digests import seed
 from zarathustra.core.errors import Invalid
 from zarathustra.core.messages import CertificateIssued, ConflictFound
-from zarathustra.core.project import FIRST_MARKET, PROJECTS_OF_MARKET, market_of
+from zarathustra.core.project import FIRST_MARKET, PROJECTS_OF_MARKET, Offer, market_of
 from zarathustra.core.reasons import Reason
+from zarathustra.core.sealing import Recipients, Seller
 from zarathustra.core.task import OperatorSet, Task
 from zarathustra.core.types import (
     Address,
@@ -55,6 +56,7 @@ class Deployment:
     later_markets: tuple[LaterMarket, ...] = ()  # sorted by number
     holdout: Address | None = None  # of the first market; None before release 0.3.0
     gateways: Address | None = None  # the contract with the operators' URLs; None if the deployment has none
+    operator_keys: Address | None = None  # the contract with their keys for sealed models; likewise
 
     @cached_property
     def markets(self) -> Mapping[int, Contract]:
@@ -202,6 +204,22 @@ class TaskReader(Protocol):
         """Return the transaction that posted a certificate for exactly this vote, or None."""
         ...
 
+    async def fetch_champion_index(self, task: Task) -> SubmissionIndex:
+        """Return the submission that is a task's champion. The project may have another champion by now."""
+        ...
+
+    async def fetch_offer(self, project_id: ProjectId, index: SubmissionIndex) -> Offer | None:
+        """Return a sealed model's offer, with its key once that is published, or None for a plain model."""
+        ...
+
+    async def fetch_seller(self, project_id: ProjectId, index: SubmissionIndex) -> Seller:
+        """Return the seller that the header of a submission's sealed file must name."""
+        ...
+
+    async def fetch_were_recipients(self, recipients: Recipients, offered_at: BlockNumber) -> bool:
+        """Return whether a sealed file's recipients were the chain's list recently enough for its offer."""
+        ...
+
     async def fetch_turn_blocks(self) -> int:
         """Return the length in blocks of each operator's turn to post verdicts on chain."""
         ...
@@ -251,6 +269,17 @@ class TaskSender(Protocol):
 
     async def release(self, project_id: ProjectId, index: SubmissionIndex) -> Receipt | None:
         """Credit a contributor's reward after its dispute period. Return None if that has already been done."""
+        ...
+
+    async def publish_key(self, project_id: ProjectId, index: SubmissionIndex, key: bytes) -> Receipt | None:
+        """Publish a winner's key. Return None if the win needs no key any more.
+
+        The RPC node sees the key even if the call reverts, so the win must have its confirmations.
+        """
+        ...
+
+    async def undo_win(self, project_id: ProjectId, index: SubmissionIndex) -> Receipt | None:
+        """Undo a win that has had no key for KEY_BLOCKS. Return None if it has its key, or is undone already."""
         ...
 
     async def close_project(self, project_id: ProjectId) -> Receipt | None:

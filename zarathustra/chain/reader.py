@@ -9,18 +9,18 @@ from typing import Any, Final, NamedTuple
 
 from zarathustra.chain import abi
 from zarathustra.chain.abi import decode_fact_of
-from zarathustra.chain.calls import ViewCall, fetch_code, fetch_head, fetch_view, fetch_views
+from zarathustra.chain.calls import ViewCall, fetch_head, fetch_view, fetch_views
 from zarathustra.chain.events.history import ChainHistory
 from zarathustra.chain.events.logs import Log, LogFilter, Pace, parse_log, scan_spans
 from zarathustra.chain.gates import GateReader
 from zarathustra.chain.holdout import HoldoutReader
 from zarathustra.chain.market import BASELINE_INDEX, MarketReader
-from zarathustra.chain.nodes.answers import validate_results
 from zarathustra.chain.nodes.headers import fetch_seed_header
 from zarathustra.chain.nodes.quantities import format_data, parse_data, parse_field, parse_items, parse_quantity
 from zarathustra.chain.nodes.rpc import Rpc
 from zarathustra.chain.open_tasks import OpenTasks
-from zarathustra.chain.operator_set import parse_operator_set
+from zarathustra.chain.operator_keys import OperatorKeysReader
+from zarathustra.chain.operator_set import fetch_members, fetch_sealed_set
 from zarathustra.chain.port import Deployment, Posting, Receipt, SeedHeader
 from zarathustra.chain.stored import StoredTask
 from zarathustra.core.bounded_dict import BoundedDict
@@ -28,20 +28,20 @@ from zarathustra.core.competition import TaskKind
 from zarathustra.core.digests import TaskInput, cid_hash, input_root, input_root_with_data, terms_hash
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.events import TaskRejected, TaskSubmitted
-from zarathustra.core.project import market_of
+from zarathustra.core.project import Offer, market_of
 from zarathustra.core.reasons import Reason
 from zarathustra.core.reorgs import Header
+from zarathustra.core.sealing import Recipients, Seller
 from zarathustra.core.task import OperatorSet, Task, TaskStatus
 from zarathustra.core.types import (
-    ZERO_ADDRESS,
     Address,
     BlockNumber,
     Bps,
     Cid,
+    ProjectId,
     SetVersion,
     SubmissionIndex,
     TaskId,
-    Wei,
 )
 from zarathustra.core.vote import Vote
 
@@ -60,17 +60,6 @@ class CenterParameters:
     guilty_slash_bps: Bps
     conflict_slash_bps: Bps
     overturned_slash_bps: Bps
-
-
-@dataclass(frozen=True)
-class SealedSet:
-    """AvsGovernance's `SealedSet` struct: a summary of an operator set, and the address of its data contract."""
-
-    pointer: Address
-    sealed_at: BlockNumber
-    count: int
-    occupied: int  # bitmap of occupied slots
-    total_stake: Wei
 
 
 class _FixedFields(NamedTuple):
@@ -106,6 +95,7 @@ class ChainTaskReader:
         self._gates = GateReader(rpc, deployment)
         self._holdout = HoldoutReader(rpc, deployment)
         self._open_tasks = OpenTasks(rpc, deployment)
+        self._keys = OperatorKeysReader(rpc, deployment)
         self._pace = Pace()
         self._sets: dict[SetVersion, OperatorSet] = {}  # one per sealed version: hundreds a year
         self._recent_sets: dict[SetVersion, _RecentSet] = {}
@@ -165,9 +155,8 @@ class ChainTaskReader:
         return recent.operators
 
     async def _read_set(self, version: SetVersion, head: Header) -> _RecentSet:
-        sealed = await self._fetch_sealed_set(version, head)
-        with validate_results(lambda result: _parse_set(parse_data(result), version, sealed)):
-            operators = _parse_set(await fetch_code(self._rpc, sealed.pointer, head.block_hash), version, sealed)
+        sealed = await fetch_sealed_set(self._rpc, self._governance, version, head.block_hash)
+        operators = await fetch_members(self._rpc, version, sealed, head.block_hash)
         return _RecentSet(operators, sealed.sealed_at, head)
 
     async def fetch_latest_version(self) -> SetVersion:
@@ -208,6 +197,24 @@ class ChainTaskReader:
             "eth_getTransactionReceipt", format_data(log.transaction_hash), parse=parse
         )
         return posting
+
+    async def fetch_champion_index(self, task: Task) -> SubmissionIndex:
+        """Return the submission that is a task's champion. The project may have another champion by now."""
+        project = await self._market_reader.fetch_stored_project(task.project_id)
+        opened_at = BlockNumber(task.seed_block - project.seed_delay)
+        return (await self._history.fetch_opened(task.task_id, opened_at, task.input_root)).champion_index
+
+    async def fetch_offer(self, project_id: ProjectId, index: SubmissionIndex) -> Offer | None:
+        """Return a sealed model's offer, with its key once that is published, or None for a plain model."""
+        return await self._market_reader.fetch_offer(project_id, index)
+
+    async def fetch_seller(self, project_id: ProjectId, index: SubmissionIndex) -> Seller:
+        """Return the seller that the header of a submission's sealed file must name."""
+        return await self._market_reader.fetch_seller(project_id, index)
+
+    async def fetch_were_recipients(self, recipients: Recipients, offered_at: BlockNumber) -> bool:
+        """Return whether a sealed file's recipients were the chain's list recently enough for its offer."""
+        return await self._keys.fetch_were_recipients(recipients, offered_at)
 
     async def fetch_turn_blocks(self) -> int:
         """Return the length in blocks of each operator's turn to post verdicts on chain."""
@@ -273,21 +280,6 @@ class ChainTaskReader:
         if root != stored.input_root:  # a reorg happened between two reads
             raise Retry(Reason.RPC_ERROR, "events do not hash to the input root", root=stored.input_root.hex())
         return task_input
-
-    async def _fetch_sealed_set(self, version: SetVersion, head: Header) -> SealedSet:
-        view = ViewCall(self._governance, "sealedSet", (version,))
-        answers = await fetch_views(self._rpc, head.block_hash, [view])
-        sealed = view.parse_struct(answers[0], SealedSet)
-        if sealed.pointer == ZERO_ADDRESS:
-            raise Retry(Reason.RPC_ERROR, "operator set is not sealed on this node", version=version)
-        return sealed
-
-
-def _parse_set(code: bytes, version: SetVersion, sealed: SealedSet) -> OperatorSet:
-    operators = parse_operator_set(version, code)
-    if operators.total_stake != sealed.total_stake or len(operators.operators) != sealed.count:
-        raise Retry(Reason.RPC_ERROR, "the sealed operator set does not match its stored totals", version=version)
-    return operators
 
 
 def _hash_model(index: SubmissionIndex, parameters_cid: Cid, terms: bytes) -> bytes:

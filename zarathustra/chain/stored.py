@@ -4,7 +4,7 @@ from dataclasses import dataclass
 from enum import IntEnum
 
 from zarathustra.core.outcomes import Outcome
-from zarathustra.core.project import ProjectStatus, RewardRule, SubmissionStatus
+from zarathustra.core.project import Offer, ProjectStatus, RewardRule, SubmissionStatus
 from zarathustra.core.rewards import Ledger
 from zarathustra.core.task import TaskStatus
 from zarathustra.core.types import (
@@ -114,6 +114,20 @@ class StoredSubmission:
     opening: int
     k: int
     content: bytes
+
+
+@dataclass(frozen=True)
+class StoredOffer:
+    """ModelSubmission's `Offer` struct. It is all zero for a plain model, and `key` is zero until it is published."""
+
+    price: Wei
+    offered_at: BlockNumber
+    key_hash: bytes
+    key: bytes
+
+    def to_offer(self) -> Offer | None:
+        key = self.key if any(self.key) else None
+        return Offer(self.price, self.key_hash, key, self.offered_at) if self.offered_at else None
 
 
 @dataclass(frozen=True)

@@ -28,6 +28,7 @@ from zarathustra.core.types import (
     Seed,
     SubmissionIndex,
     TaskId,
+    Wei,
     validate_length,
     validate_range,
 )
@@ -48,6 +49,8 @@ TASK_TYPE = "Task(uint256 chainId,address modelSubmission,uint256 projectId,uint
 CONSENT_TYPE = "SigningConsent(address owner,bytes32 keyHash)"
 ENTRY_TYPE = "Entry(bytes32 commitment,address payer)"
 REVEAL_TYPE = "Reveal(bytes32 commitment,uint32 submissionIndex)"
+OFFER_TYPE = "Offer(bytes32 commitment,uint32 submissionIndex,uint96 price,bytes32 keyHash)"
+OPERATOR_KEY_TYPE = "OperatorKey(address signer,bytes32 key)"
 CLAIM_TYPE = "Claim(bytes32 commitment,uint32 minGain,address payer)"
 PAYEE_TYPE = "Payee(uint256 projectId,address payee,uint64 sequence)"
 INVITATION_TYPE = "Invitation(uint256 projectId,address code)"
@@ -70,7 +73,7 @@ COMMITMENT_TYPE = (
 WORD_LENGTH = 32
 LENGTHS = {"bytes32": 32, "address": 20}
 RANGES = {"bool": (0, 1), "int64": (-(2**63), 2**63 - 1)}
-RANGES |= {f"uint{bits}": (0, 2**bits - 1) for bits in (8, 16, 32, 40, 64, 256)}
+RANGES |= {f"uint{bits}": (0, 2**bits - 1) for bits in (8, 16, 32, 40, 64, 96, 256)}
 
 EIP2537_G1_LENGTH = 128  # x ‖ y, each 16 zero bytes and 48 bytes big-endian
 
@@ -172,6 +175,19 @@ def entry_digest(domain: Domain, committed: bytes, payer: Address) -> Digest:
 def reveal_digest(domain: Domain, committed: bytes, index: SubmissionIndex) -> Digest:
     """Return the digest that a contributor signs (ECDSA) to let anyone reveal its submission in ModelSubmission."""
     return typed_data_digest(domain, hash_struct(REVEAL_TYPE, committed, index))
+
+
+def offer_digest(domain: Domain, committed: bytes, index: SubmissionIndex, price: Wei, key_hash: bytes) -> Digest:
+    """Return the digest that a contributor signs (ECDSA) to let anyone offer its sealed model at this price.
+
+    `key_hash` is the SHA-256 hash of the model's key, and `domain` is that of ModelSubmission.
+    """
+    return typed_data_digest(domain, hash_struct(OFFER_TYPE, committed, index, price, key_hash))
+
+
+def operator_key_digest(domain: Domain, signer: OperatorId, key: bytes) -> Digest:
+    """Return the digest with which a signing key (ECDSA) vouches for its X25519 key, in OperatorKeys' domain."""
+    return typed_data_digest(domain, hash_struct(OPERATOR_KEY_TYPE, signer, key))
 
 
 def claim_digest(domain: Domain, committed: bytes, min_gain: Micro, payer: Address) -> Digest:

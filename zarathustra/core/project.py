@@ -23,6 +23,7 @@ MAX_TASK_BLOCKS = 8_000  # seed delay and all attempts together; no project may 
 FREE_TASKS = 2  # per submission; further tasks must be prepaid
 MAX_TASKS = 255  # per submission, free and prepaid together
 MAX_OPEN_BLOCKS = 15_768_000  # how long a project may accept submissions
+KEY_BLOCKS = 3_600  # anybody can undo a sealed model's win that has had no key for this long
 
 # Several markets can share one set of operators. A project's id encodes its market.
 FIRST_MARKET = 0
@@ -165,3 +166,17 @@ class Submission:
     champion_score: Micro
     challenger_score: Micro
     gain_lower_bound: Micro
+
+
+@dataclass(frozen=True)
+class Offer:
+    """The terms on which a sealed model was revealed, in block `offered_at`.
+
+    A reward below `price` is a miss. `key` opens the model, and is None until it is published after a win. `key_hash`
+    is its SHA-256 hash.
+    """
+
+    price: Wei
+    key_hash: bytes
+    key: bytes | None
+    offered_at: BlockNumber

@@ -3,6 +3,7 @@
 from zarathustra.core.types import Bps, Wei
 
 BPS = 10_000
+MIN_QUORUM_BPS = Bps(6_600)  # also the default
 
 
 def is_approved(*, signed: Wei, total: Wei, quorum_bps: Bps) -> bool:

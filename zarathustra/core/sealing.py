@@ -1,8 +1,16 @@
 """The parties of a sealed model: who sells it, and which operators can read it before it has won."""
 
+from collections.abc import Mapping
 from dataclasses import dataclass
+from functools import cached_property
+from typing import Final
 
-from zarathustra.core.types import Address, ProjectId, SetVersion
+from zarathustra.core.quorum import MIN_QUORUM_BPS, is_approved
+from zarathustra.core.task import OperatorSet
+from zarathustra.core.types import Address, BlockNumber, Bps, EcdsaSignature, OperatorId, ProjectId, SetVersion
+
+KEY_BYTES: Final = 32
+RECIPIENT_BLOCKS: Final = 7_200  # how old a file's list of recipients may be at its offer
 
 
 @dataclass(frozen=True)
@@ -20,3 +28,89 @@ class Recipients:
 
     set_id: SetVersion
     keys: tuple[bytes, ...]
+
+
+@dataclass(frozen=True)
+class SignedKey:
+    """An operator's X25519 public key with the signature of its signing key, which lets anybody publish it."""
+
+    signer: OperatorId
+    key: bytes
+    signature: EcdsaSignature
+
+
+@dataclass(frozen=True)
+class PublishedKey:
+    """An operator's X25519 public key as OperatorKeys stores it. Both fields are zero if there is none."""
+
+    key: bytes
+    published_at: BlockNumber
+
+
+@dataclass(frozen=True)
+class Roster:
+    """An operator set with the keys that its members have published. A key that X25519 refuses does not count."""
+
+    operators: OperatorSet
+    published: Mapping[OperatorId, PublishedKey]
+
+    @cached_property
+    def keys(self) -> Mapping[OperatorId, PublishedKey]:
+        """The usable keys, in the set's order."""
+        members = (member for member in self.operators.stakes if member in self.published)
+        return {member: self.published[member] for member in members if is_usable_key(self.published[member].key)}
+
+    @property
+    def recipients(self) -> Recipients:
+        return Recipients(self.operators.version, tuple(entry.key for entry in self.keys.values()))
+
+    @property
+    def missing(self) -> tuple[OperatorId, ...]:
+        """The members that cannot read a model which is sealed now."""
+        return tuple(member for member in self.operators.stakes if member not in self.keys)
+
+    def has_quorum(self, quorum_bps: Bps = MIN_QUORUM_BPS, *, among: Recipients | None = None) -> bool:
+        """Return whether the recipients alone can approve a verdict. `among` is the list of a file that exists."""
+        readable = (among or self.recipients).keys
+        stake = self.operators.sum_stakes(member for member, entry in self.keys.items() if entry.key in readable)
+        return is_approved(signed=stake, total=self.operators.total_stake, quorum_bps=quorum_bps)
+
+    def get_recipients_at(self, block: int) -> Recipients:
+        """Return the recipients at the end of an earlier block. A published key never changes."""
+        keys = (entry.key for entry in self.keys.values() if entry.published_at <= block)
+        return Recipients(self.operators.version, tuple(keys))
+
+
+@dataclass(frozen=True)
+class Tenure:
+    """The blocks in which a roster's operator set was the newest: from `sealed_at`, and before `replaced_at`."""
+
+    roster: Roster
+    sealed_at: int
+    replaced_at: int | None
+
+    def list_recipients(self, offered_at: int) -> list[Recipients]:
+        """Return this set's lists that are valid for an offer in a block, newest first.
+
+        A list is valid if it was the chain's in that block, or up to RECIPIENT_BLOCKS before. Nothing after the offer
+        affects the result, so operators agree on it whenever they ask.
+        """
+        first = max(self.sealed_at, offered_at - RECIPIENT_BLOCKS)
+        last = offered_at if self.replaced_at is None else min(offered_at, self.replaced_at - 1)
+        changes = sorted({first, *(entry.published_at for entry in self.roster.keys.values())}, reverse=True)
+        lists = (self.roster.get_recipients_at(block) for block in changes if first <= block <= last)
+        return [recipients for recipients in lists if recipients.keys]
+
+
+def is_usable_key(public: bytes) -> bool:
+    """Return whether a model can be sealed for this public key. X25519 refuses points of small order."""
+    from nacl.bindings import crypto_scalarmult  # on first use, so that commands start quickly
+    from nacl.exceptions import CryptoError
+
+    if len(public) != KEY_BYTES:
+        return False
+    try:
+        crypto_scalarmult(bytes(KEY_BYTES), public)  # the result is zero for every private key or for none
+    except CryptoError:
+        return False
+    return True

@@ -13,19 +13,17 @@ from typing import Final
 from nacl.bindings import crypto_aead_xchacha20poly1305_ietf_ABYTES as TAG_BYTES
 from nacl.bindings import crypto_aead_xchacha20poly1305_ietf_decrypt as decrypt
 from nacl.bindings import crypto_aead_xchacha20poly1305_ietf_encrypt as encrypt
-from nacl.bindings import crypto_scalarmult
 from nacl.exceptions import CryptoError
 from nacl.public import PrivateKey
 
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
-from zarathustra.core.sealing import Recipients, Seller
+from zarathustra.core.sealing import KEY_BYTES, Recipients, Seller
 from zarathustra.core.types import MAX_OPERATORS, Address, ProjectId, SetVersion, validate_length, validate_range
 from zarathustra.formats.release_key import OVERHEAD_BYTES as COPY_BYTES
 from zarathustra.formats.release_key import KeyPair, decrypt_entry, encrypt_entry
 
 MAGIC: Final = b"sealed/1"  # read as the length of a safetensors header, it is far too large for any plain model
-KEY_BYTES: Final = 32
 MAX_OVERHEAD_BYTES: Final = 16 * 1024  # the header for MAX_OPERATORS, and the body's tag
 NONCE: Final = bytes(24)  # safe only because a key encrypts one model and nothing else
 
@@ -52,17 +50,6 @@ def derive_operator_key(signing_key: bytes) -> KeyPair:
     """Derive the X25519 key pair with which an operator reads sealed models from its ECDSA private key."""
     key = PrivateKey(hmac.digest(signing_key, b"zarathustra operator key/1", sha256))
     return KeyPair(bytes(key.public_key), bytes(key))
-
-
-def is_usable_key(public: bytes) -> bool:
-    """Return whether a model can be sealed for this public key. X25519 refuses points of small order."""
-    if len(public) != KEY_BYTES:
-        return False
-    try:
-        crypto_scalarmult(bytes(KEY_BYTES), public)  # the result is zero for every private key or for none
-    except CryptoError:
-        return False
-    return True
 
 
 def derive_model_key(secret: bytes, chain_id: int, seller: Seller, model: bytes) -> bytes:

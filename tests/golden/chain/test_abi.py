@@ -7,7 +7,7 @@ from enum import IntEnum
 import pytest
 
 from tests.kit.paths import ROOT
-from zarathustra.chain import abi, operator_sender, reader, stored
+from zarathustra.chain import abi, operator_sender, operator_set, reader, stored
 from zarathustra.chain.abi import CONTRACTS, FACT_CLASSES, Entry, Parameter, load_abi, to_snake_case
 from zarathustra.chain.contracts import Registration
 from zarathustra.chain.deployments.releases import RELEASES
@@ -45,7 +45,7 @@ def input_of(contract: str, function: str, number: int) -> Parameter:
 
 STRUCTS: dict[type, Parameter] = {
     reader.StoredTask: output_of(abi.ATTESTATION_CENTER, "getTask"),
-    reader.SealedSet: output_of(abi.GOVERNANCE, "sealedSet"),
+    operator_set.SealedSet: output_of(abi.GOVERNANCE, "sealedSet"),
     stored.OperatorRecord: output_of(abi.GOVERNANCE, "getOperator"),
     Registration: input_of(abi.GOVERNANCE, "registerOperator", 0),
     stored.StoredProject: output_of(abi.MODEL_SUBMISSION, "getProject"),

@@ -12,8 +12,7 @@ from tests.kit.chain.ledger import build_bloom
 from tests.kit.derived import derive_bytes
 from zarathustra.chain import abi
 from zarathustra.chain.abi import Entry, Parameter, encode_arguments, encode_call, load_abi, to_snake_case
-from zarathustra.chain.operator_set import HEADER_LENGTH
-from zarathustra.chain.reader import SealedSet
+from zarathustra.chain.operator_set import HEADER_LENGTH, SealedSet
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.events import AdministrationFact, AttestationFact, Fact, GovernanceFact, MarketFact
 from zarathustra.core.reasons import Reason

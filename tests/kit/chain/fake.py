@@ -22,11 +22,13 @@ from zarathustra.chain.stored import StoredProject, StoredTask, WithheldRewardRe
 from zarathustra.core.digests import input_hash, seed
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.messages import CertificateIssued, ConflictFound
-from zarathustra.core.project import FIRST_MARKET, ProjectStatus, RewardRule, market_of
+from zarathustra.core.project import FIRST_MARKET, KEY_BLOCKS, Offer, ProjectStatus, RewardRule, market_of
 from zarathustra.core.reasons import Reason
+from zarathustra.core.sealing import PublishedKey, Recipients, Roster, Seller, SignedKey, Tenure
 from zarathustra.core.task import Operator, OperatorSet, Task, TaskStatus, effective_attempt, performer_of
 from zarathustra.core.types import (
     ZERO_ADDRESS,
+    Address,
     Attempt,
     BlockHash,
     BlockNumber,
@@ -42,11 +44,13 @@ from zarathustra.core.types import (
     Wei,
 )
 from zarathustra.core.vote import Vote
+from zarathustra.formats.sealed_model import hash_key
 from zarathustra.operator.chain_state.head import BlockClock
 from zarathustra.operator.chain_state.seeds import SeedDeriver
 from zarathustra.store.memory import MemoryStore
 
 BLOCKS_TO_THE_SEED = 4  # between the head at which `open_task` runs and the seed block
+CONTRIBUTOR = Address(b"\x0c" * 20)  # of every submission
 NO_TRANSACTION = Receipt(b"\x7a" * 32, BlockNumber(0), 21_000)
 ESCROW_GRACE_BLOCKS = 50_400  # the contract's ESCROW_GRACE
 CERTIFICATE_TRANSACTION = Receipt(b"\x33" * 32, BlockNumber(200), 215_000)
@@ -74,6 +78,10 @@ class FakeChain:
         self.refused_calls: set[tuple[str, ProjectId]] = set()  # keeper calls that always revert
         self.unreadable: set[TaskId] = set()  # reading these tasks fails, as if the response were malformed
         self.markets = {FIRST_MARKET}  # in the reader's deployment file
+        self.offers: dict[tuple[ProjectId, SubmissionIndex], Offer] = {}  # other submissions are plain
+        self.keyless_wins: dict[tuple[ProjectId, SubmissionIndex], BlockNumber] = {}  # with the block of the win
+        self.champions: dict[TaskId, SubmissionIndex] = {}  # other tasks have the baseline as their champion
+        self.operator_keys: dict[OperatorId, PublishedKey] = {}
         self.postings: dict[Vote, Posting] = {}
         self.slashed: set[tuple[TaskId, OperatorId]] = set()  # for conflicting votes
         self.head_time_s = 2**40  # far in the future, so that the node does not seem to lag by default
@@ -82,6 +90,7 @@ class FakeChain:
         self._tasks: dict[TaskId, Task] = {}
         self._moved: list[tuple[BlockNumber, TaskId]] = []
         self._sets = {operators.version: operators}
+        self._sealed_at = {operators.version: 0}
         self._branches = 0
         self._hashes: list[BlockHash] = []
         self._news = asyncio.Event()
@@ -112,6 +121,7 @@ class FakeChain:
     def seal(self, operators: OperatorSet) -> None:
         """Add a newer operator set."""
         self._sets[operators.version] = operators
+        self._sealed_at[operators.version] = self.head
         self.coming = operators.operators
 
     def put_task(self, task: Task) -> Task:
@@ -217,6 +227,22 @@ class FakeChain:
         self._check_reachable()
         return self.postings.get(vote)
 
+    async def fetch_champion_index(self, task: Task) -> SubmissionIndex:
+        self._check_reachable()
+        return self.champions.get(task.task_id, SubmissionIndex(0))
+
+    async def fetch_offer(self, project_id: ProjectId, index: SubmissionIndex) -> Offer | None:
+        self._check_reachable()
+        return self.offers.get((project_id, index))
+
+    async def fetch_seller(self, project_id: ProjectId, index: SubmissionIndex) -> Seller:
+        self._check_reachable()
+        return Seller(DEPLOYMENT.model_submission, project_id, CONTRIBUTOR)
+
+    async def fetch_were_recipients(self, recipients: Recipients, offered_at: BlockNumber) -> bool:
+        self._check_reachable()
+        return recipients in await self.fetch_valid_recipients(offered_at)
+
     async def fetch_min_operators(self) -> int:
         self._check_reachable()
         return self.min_operators
@@ -224,6 +250,32 @@ class FakeChain:
     async def fetch_turn_blocks(self) -> int:
         self._check_reachable()
         return self.turn_blocks
+
+    # OperatorKeysReader and OperatorKeysContract
+
+    async def fetch_key(self, signer: OperatorId) -> bytes | None:
+        self._check_reachable()
+        return self.operator_keys[signer].key if signer in self.operator_keys else None
+
+    async def fetch_roster(self) -> Roster:
+        self._check_reachable()
+        return Roster(self.operators, dict(self.operator_keys))
+
+    async def fetch_valid_recipients(self, offered_at: BlockNumber) -> list[Recipients]:
+        self._check_reachable()
+        lists = []
+        for version, sealed_at in reversed(self._sealed_at.items()):
+            roster = Roster(self._sets[version], self.operator_keys)
+            lists += Tenure(roster, sealed_at, self._sealed_at.get(SetVersion(version + 1))).list_recipients(offered_at)
+        return lists
+
+    async def publish(self, signed: SignedKey) -> Receipt | None:
+        """Publish an operator's key. The signature is not verified."""
+        self._check_reachable()
+        if signed.signer in self.operator_keys:
+            return None
+        self.operator_keys[signed.signer] = PublishedKey(signed.key, self.head)
+        return NO_TRANSACTION
 
     # UpdatesReader
 
@@ -353,6 +405,7 @@ class FakeSender:
     proofs: list[tuple[Slot, SeedHeader]] = field(default_factory=list)  # the arguments of each post or proof
     ended: list[tuple[str, ProjectId]] = field(default_factory=list)  # calls that release, close or withdraw
     proven: list[ConflictFound] = field(default_factory=list)
+    shown_keys: list[bytes] = field(default_factory=list)  # to the node, even if the call did nothing
     seals: int = 0
     reverted_gas: int = 0
 
@@ -427,6 +480,32 @@ class FakeSender:
             raise Invalid(Reason.REVERTED, "release", error="WithheldUntil")
         self.chain.withheld.remove(due[0])
         self.ended.append(("release", project_id))
+        return NO_TRANSACTION
+
+    async def publish_key(self, project_id: ProjectId, index: SubmissionIndex, key: bytes) -> Receipt | None:
+        self._check_call("publishKey", project_id)
+        self.shown_keys.append(key)
+        if (project_id, index) not in self.chain.keyless_wins:
+            return None
+        offer = self.chain.offers[project_id, index]
+        if hash_key(key) != offer.key_hash:
+            raise Invalid(Reason.REVERTED, "publishKey", error="WrongKey")
+        self.chain.offers[project_id, index] = replace(offer, key=key)
+        del self.chain.keyless_wins[project_id, index]
+        self.ended.append(("publishKey", project_id))
+        return NO_TRANSACTION
+
+    async def undo_win(self, project_id: ProjectId, index: SubmissionIndex) -> Receipt | None:
+        self._check_call("undoWin", project_id)
+        if (won_at := self.chain.keyless_wins.get((project_id, index))) is None:
+            return None
+        if self.chain.head < won_at + KEY_BLOCKS:
+            raise Invalid(Reason.REVERTED, "undoWin", error="KeyDueUntil")
+        del self.chain.keyless_wins[project_id, index]
+        self.chain.withheld -= {
+            one for one in self.chain.withheld if (one.project_id, one.index) == (project_id, index)
+        }
+        self.ended.append(("undoWin", project_id))
         return NO_TRANSACTION
 
     async def close_project(self, project_id: ProjectId) -> Receipt | None:

@@ -6,7 +6,7 @@ from hypothesis import strategies as st
 
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
-from zarathustra.core.sealing import Recipients, Seller
+from zarathustra.core.sealing import Recipients, Seller, is_usable_key
 from zarathustra.core.types import MAX_OPERATORS
 from zarathustra.formats.sealed_model import (
     MAGIC,
@@ -16,7 +16,6 @@ from zarathustra.formats.sealed_model import (
     derive_operator_key,
     find_model_key,
     hash_key,
-    is_usable_key,
     open_model,
     read_header,
     seal_model,

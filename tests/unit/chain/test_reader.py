@@ -11,8 +11,8 @@ from tests.kit.chain.tasks import name_task
 from zarathustra.chain import abi
 from zarathustra.chain.events.window import OVERLAP_BLOCKS, RECHECK_BLOCKS, REORG_DEPTH
 from zarathustra.chain.open_tasks import EXPIRY_MARGIN
-from zarathustra.chain.operator_set import HEADER_LENGTH
-from zarathustra.chain.reader import CACHE_DEPTH, ChainTaskReader, SealedSet
+from zarathustra.chain.operator_set import HEADER_LENGTH, SealedSet
+from zarathustra.chain.reader import CACHE_DEPTH, ChainTaskReader
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.events import Fact, TaskExpired, TaskRejected, TaskSubmitted
 from zarathustra.core.project import MAX_TASK_BLOCKS

@@ -9,12 +9,13 @@ from zarathustra.core.competition import BUDGET_FEES, Rules
 from zarathustra.core.errors import Invalid
 from zarathustra.core.formatting.dates import format_date
 from zarathustra.core.project import MAX_OPEN_BLOCKS, PROJECTS_OF_MARKET
+from zarathustra.core.quorum import MIN_QUORUM_BPS
 from zarathustra.core.reasons import Reason
-from zarathustra.core.types import Bps, ProjectId, Wei
+from zarathustra.core.types import ProjectId, Wei
 from zarathustra.sdk.network.client import Reader
 from zarathustra.sdk.projects.definition import Terms
 from zarathustra.sdk.projects.prize_and_bond import compute_min_bond
-from zarathustra.sdk.projects.terms import DAYS_AFTER_DEADLINE, MAX_BLOCK_SECONDS, MIN_QUORUM_BPS
+from zarathustra.sdk.projects.terms import DAYS_AFTER_DEADLINE, MAX_BLOCK_SECONDS
 
 DAY: Final = 86_400
 
@@ -37,7 +38,7 @@ def apply_rules(terms: Terms, rules: Rules | None) -> Terms:
         return terms
     return replace(
         terms,
-        quorum_bps=Bps(MIN_QUORUM_BPS),
+        quorum_bps=MIN_QUORUM_BPS,
         attempt_blocks=rules.attempt_blocks,
         max_attempts=rules.max_attempts,
         owner_pays_misses=False,

@@ -29,6 +29,7 @@ from zarathustra.core.formatting.amounts import ETH, ETH_UNITS, MAX_AMOUNT, Toke
 from zarathustra.core.formatting.dates import UNITS
 from zarathustra.core.project import MAX_OPEN_BLOCKS, MAX_TASK_BLOCKS, RewardRule
 from zarathustra.core.promotion import MIN_ROUNDS
+from zarathustra.core.quorum import MIN_QUORUM_BPS
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import MAX_SCORE_MICRO, ZERO_ADDRESS, Address, Micro, Wei
 from zarathustra.formats.work import MAX_ROUNDS
@@ -37,7 +38,6 @@ from zarathustra.sdk.projects.prize_and_bond import compute_min_bond, derive_pri
 from zarathustra.starter_kit.prize import ANY_GAIN, FULL_GAIN, GUARANTEED
 
 MAX_ALPHA_PPM: Final = 499_999
-MIN_QUORUM_BPS: Final = 6_600
 MAX_QUORUM_BPS: Final = 9_000
 MAX_REVEAL_BLOCKS: Final = 7_200
 MIN_GAIN_TOLERANCES: Final = 10

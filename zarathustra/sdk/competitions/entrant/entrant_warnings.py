@@ -17,6 +17,7 @@ from zarathustra.core.formatting.amounts import ETH
 from zarathustra.core.formatting.competitions import describe_keeper
 from zarathustra.core.formatting.turns import RESTORE_TICKET
 from zarathustra.core.project import ProjectStatus, SubmissionStatus
+from zarathustra.core.quorum import MIN_QUORUM_BPS
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Address, ProjectId, SubmissionIndex, Wei
 from zarathustra.legacy.competitions.texts import UNPROTECTED_MARKET, describe_unchecked_sequence
@@ -26,7 +27,6 @@ from zarathustra.sdk.competitions.entrant.relayer_views import fetch_views
 from zarathustra.sdk.network.client import Reader
 from zarathustra.sdk.projects.listing import fetch_metadata
 from zarathustra.sdk.projects.scoring import UNKNOWN_MEASURE, fetch_measure
-from zarathustra.sdk.projects.terms import MIN_QUORUM_BPS
 from zarathustra.sdk.submissions.retrying import Notify, build_warning
 from zarathustra.sdk.submissions.tickets import TicketFolder
 

@@ -54,7 +54,7 @@ class Plan(Enum):
 
     REVEAL = auto()
     FORFEIT = auto()  # one fee, and the model stays private
-    WITHHOLD = auto()  # the same on earlier contracts: reveal the CID but not the file, which ends as UNAVAILABLE
+    WITHHOLD = auto()  # the same without `forfeit`: reveal the CID but not the file, which ends as UNAVAILABLE
 
 
 def choose_action(turn: Turn) -> Action:
@@ -74,6 +74,7 @@ def choose_plan(
     *,
     can_forfeit: bool,
     owner_pays_misses: bool,
+    has_late_rival: bool = False,
     cap_loss: float = 0.0,
     is_cap_used_up: bool = False,
     is_forced: bool = False,
@@ -89,10 +90,16 @@ def choose_plan(
     Older contracts have no `forfeit` function, and take the whole bond for a missed reveal or a worse model. There, the
     cheapest way out is to reveal the CID but withhold the file, which costs one fee. The file is revealed too if the
     model merely fails to improve and the project owner pays the fee in that case.
+
+    A late rival has won just before the commit. The contracts then refuse `forfeit` too, and a worse model loses its
+    whole bond. So the model is revealed only if a dry run shows that the bond is safe.
     """
+    give_up = Plan.FORFEIT if can_forfeit else Plan.WITHHOLD
+    if has_late_rival and outcome in (None, Outcome.WORSE, Outcome.INVALID):
+        return give_up
     loses_to_cap = is_cap_used_up if outcome is None else cap_loss >= MAX_CAP_LOSS
     if loses_to_cap:
-        return Plan.REVEAL if is_forced else Plan.FORFEIT
+        return Plan.REVEAL if is_forced else give_up
     if chance != 0 or outcome in (None, Outcome.IMPROVED, Outcome.EVALUATOR_FAILED):
         return Plan.REVEAL
     if can_forfeit:

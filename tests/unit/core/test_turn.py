@@ -60,6 +60,20 @@ def test_overtaken_model_that_loses_to_the_cap_stays_private_unless_forced(outco
     assert choose_plan(outcome, chance, **facts, is_forced=True) is forced_plan
 
 
+@pytest.mark.parametrize(
+    ("outcome", "cap_loss", "plan"),
+    [
+        (Outcome.IMPROVED, 0.0, Plan.REVEAL),
+        (Outcome.IMPROVED, 0.5, Plan.WITHHOLD),
+        (Outcome.WORSE, 0.0, Plan.WITHHOLD),
+        (None, 0.0, Plan.WITHHOLD),
+    ],
+)
+def test_model_is_revealed_after_a_late_rival_only_if_its_bond_and_reward_are_safe(outcome, cap_loss, plan):
+    facts = {"can_forfeit": False, "owner_pays_misses": False, "has_late_rival": True, "cap_loss": cap_loss}
+    assert choose_plan(outcome, 0.1, **facts) is plan
+
+
 def test_default_extension_fees_total_at_most_the_bond() -> None:
     assert [limit_extensions(requested, bond=45, fee=10) for requested in (None, 0, 9)] == [4, 0, 9]
 

@@ -15,6 +15,7 @@ PYTHON_WARNING: Final = (
 RESTORE_TICKET: Final = (
     "Submitting the same model here restores the ticket, unless a wallet or a release before 0.8.0 made the commitment."
 )
+_GIVING_UP: Final = {Plan.FORFEIT: "forfeiting", Plan.WITHHOLD: "revealing only its CID, which ends as UNAVAILABLE,"}
 
 
 def describe_turn(index: int, ahead: int, expected: int) -> str:
@@ -44,21 +45,22 @@ def describe_stopping(safe_until: int, *, bond: str, fee: str, has_gate: bool, c
 def describe_plan(plan: Plan, chance: float, *, fee: str, cap_loss: float = 0.0) -> str:
     """Return the message that says whether the client will reveal a contributor's model or abandon the submission.
 
-    The message is shown when another model has become the champion since the contributor's commit.
+    The message is shown when another model has become the champion since the contributor's last dry run.
     """
     if cap_loss >= MAX_CAP_LOSS:
         return _describe_capped_plan(plan, cap_loss, fee=fee)
     if plan is Plan.REVEAL:
         return f"your model has a chance of about {chance:.0%} against it, and is revealed"
-    how = "forfeiting" if plan is Plan.FORFEIT else "revealing only its CID, which ends as UNAVAILABLE,"
-    return f"your model cannot beat it; {how} for the fee of {fee}. The model stays private."
+    why = "your model would risk its bond against it" if chance else "your model cannot beat it"
+    return f"{why}; {_GIVING_UP[plan]} for the fee of {fee}. The model stays private."
 
 
 def describe_unscored_plan(plan: Plan, failure: str, *, fee: str) -> str:
     """Return the message for a model that could not be scored against the new champion."""
     if plan is Plan.REVEAL:
         return f"your model is revealed without a local check: {failure}"
-    return _describe_forfeit(f"it has used up the cap, and your model could not be checked ({failure})", fee=fee)
+    danger = "it has used up the cap" if plan is Plan.FORFEIT else "it won just before your commit"
+    return _describe_giving_up(plan, f"{danger}, and your model could not be checked ({failure})", fee=fee)
 
 
 def _describe_capped_plan(plan: Plan, cap_loss: float, *, fee: str) -> str:
@@ -66,12 +68,12 @@ def _describe_capped_plan(plan: Plan, cap_loss: float, *, fee: str) -> str:
     loss = f"the cap would now take about {cap_loss:.0%} of your reward"
     if plan is Plan.REVEAL:
         return f"{loss}; your model is revealed, because you forced the submission"
-    return _describe_forfeit(loss, fee=fee)
+    return _describe_giving_up(plan, loss, fee=fee)
 
 
-def _describe_forfeit(why: str, *, fee: str) -> str:
-    """Return the message for a model that is kept private because of the cap."""
-    return f"{why}; forfeiting for the fee of {fee}. The model stays private, and you can submit it again."
+def _describe_giving_up(plan: Plan, why: str, *, fee: str) -> str:
+    """Return the message for a model that is kept private although it might win."""
+    return f"{why}; {_GIVING_UP[plan]} for the fee of {fee}. The model stays private, and you can submit it again."
 
 
 def _format_minute(seconds: int) -> str:

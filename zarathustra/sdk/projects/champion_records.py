@@ -34,6 +34,10 @@ class ChampionRecord:
         self.save()
         save_record(f"dry-runs/{self.project}", model, f"{self.champion} {outcome.name}")
 
+    def has_outdated_dry_run(self, model: Cid) -> bool:
+        """Return whether a model's latest dry run was against another champion."""
+        return bool(read_record(f"dry-runs/{self.project}", model)) and self.find_dry_run(model) is None
+
     def find_dry_run(self, model: Cid) -> Outcome | None:
         """Return the outcome of a model's latest dry run, if that was against this champion."""
         champion, _, outcome = (read_record(f"dry-runs/{self.project}", model) or "").partition(" ")

@@ -14,6 +14,7 @@ from typing import Final
 from zarathustra.chain.block_time import fetch_block_seconds
 from zarathustra.chain.calls import fetch_head
 from zarathustra.chain.events.history import ChainHistory
+from zarathustra.core.bond_risk import LOSES_BOND
 from zarathustra.core.errors import Invalid, Retry, ZarathustraError
 from zarathustra.core.events import ModelImproved
 from zarathustra.core.formatting.turns import describe_plan, describe_stopping, describe_turn, describe_unscored_plan
@@ -25,6 +26,7 @@ from zarathustra.core.types import ProjectId, SubmissionIndex
 from zarathustra.sdk.evaluation.dry_runs import Trial
 from zarathustra.sdk.network.client import Client, Reader
 from zarathustra.sdk.network.polling import POLL_SECONDS
+from zarathustra.sdk.projects.champion_records import fetch_champion_record
 from zarathustra.sdk.projects.download import fetch_spec
 from zarathustra.sdk.submissions.champion_check import TryModel, predict_verdict
 from zarathustra.sdk.submissions.contributor import find_submission, read_saved_parameters, show
@@ -101,8 +103,11 @@ class Revealer:
         return self._reader.deployment.get_release(self._project_id).protects_contributors
 
     async def _choose_reveal_or_forfeit(self, index: SubmissionIndex, model: Path | None) -> Plan:
-        """Score the model if the champion has changed since the commit, and report what `choose_plan` decides."""
-        if model is None or not await self._has_champion_changed(index):
+        """Score the model if the champion has changed since its check, and report what `choose_plan` decides."""
+        if model is None:
+            return Plan.REVEAL
+        is_overtaken = await self._has_champion_changed(index)
+        if not is_overtaken and not await self._has_missed_a_win():
             return Plan.REVEAL
         project = await self._reader.market.fetch_stored_project(self._project_id)
         fee = (await self._reader.tokens.fetch(project.token)).format(project.fee)
@@ -115,8 +120,9 @@ class Revealer:
         plan = choose_plan(
             trial.outcome if trial else None,
             chance,
-            can_forfeit=self._can_forfeit,
+            can_forfeit=self._can_forfeit and is_overtaken,
             owner_pays_misses=project.owner_pays_misses,
+            has_late_rival=not is_overtaken,
             cap_loss=trial.cap_loss if trial else 0.0,
             is_cap_used_up=compute_unpaid(project, project.ledger, project.champion_score) == 0,
             is_forced=self._tickets.is_forced(self._ticket),
@@ -127,6 +133,14 @@ class Revealer:
             text = describe_plan(plan, chance or 0, fee=fee, cap_loss=trial.cap_loss)
         self._notify(Notice("new champion", text, {"promotion_chance": chance, "plan": plan.name.lower()}))
         return plan
+
+    async def _has_missed_a_win(self) -> bool:
+        """Return whether a rival won between the model's check and its commit, which the contracts do not excuse."""
+        if self._tickets.is_forced(self._ticket):
+            return False
+        record, model = await fetch_champion_record(self._reader, self._project_id), self._ticket.parameters_cid
+        # An interrupted run may already have replaced the outdated dry run with a failed one.
+        return record.has_outdated_dry_run(model) or record.find_dry_run(model) in LOSES_BOND
 
     async def _has_champion_changed(self, index: SubmissionIndex) -> bool:
         reader = self._reader

@@ -13,12 +13,14 @@ from tests.kit.chain.market import ACCOUNTS, CONTRIBUTOR, IMPROVED, OWNER, TestM
 from tests.kit.dry_runs import lack_sandbox, never_score, predict
 from tests.kit.line_project import GOAL, LINE_TERMS, build_artefacts, build_model, open_with_key
 from tests.kit.waiting import within
+from zarathustra.chain.contracts import COIN
 from zarathustra.core.errors import Invalid, Retry
-from zarathustra.core.outcomes import Outcome
+from zarathustra.core.outcomes import Code, Outcome
 from zarathustra.core.reasons import Reason
 from zarathustra.sdk.api.projects import ProjectHandle
 from zarathustra.sdk.evaluation import dry_runs
 from zarathustra.sdk.network.client import Client
+from zarathustra.sdk.projects.champion_records import fetch_champion_record
 from zarathustra.sdk.submissions.contributor import commit, create_ticket, reveal, save_or_reuse_ticket
 from zarathustra.sdk.submissions.flow import commit_model, enter, resume_submission
 from zarathustra.sdk.submissions.retrying import Notice
@@ -230,6 +232,25 @@ async def test_hopeless_model_that_is_overtaken_in_the_queue_stays_private(noteb
     assert (await notebook.market.reader.fetch_submission(1, 2)).outcome is Outcome.UNREVEALED
     with pytest.raises(Retry):
         await notebook.market.artefacts.fetch(compute_cid(FAIR), max_bytes=1_000)
+
+
+@pytest.mark.parametrize("is_interrupted", [False, True])
+async def test_rival_who_wins_just_before_the_commit_costs_one_fee(notebook, is_interrupted):
+    market, client = notebook.market, notebook.client
+    await notebook.add_rival(wins=False)
+    (await fetch_champion_record(client.reader, 1)).save_dry_run(compute_cid(FAIR), Outcome.IMPROVED)
+    saved = await save_or_reuse_ticket(client, notebook.tickets, 1, compute_cid(FAIR), FAIR)
+    await market.certify(IMPROVED)
+    await commit(client, saved[1])
+    if is_interrupted:
+        (await fetch_champion_record(client.reader, 1)).save_dry_run(compute_cid(FAIR), Outcome.WORSE)
+
+    await within(resume_submission(client, notebook.tickets, *saved, score=predict(Outcome.WORSE)))
+
+    with pytest.raises(Retry):
+        await market.artefacts.fetch(compute_cid(FAIR), max_bytes=1_000)
+    await market.certify(Verdict(Code.UNAVAILABLE, 0, 0))
+    assert await market.reader.fetch_credit(client.address, COIN) == LINE_TERMS.bond - LINE_TERMS.fee
 
 
 async def test_copy_of_the_champion_is_stopped(notebook):

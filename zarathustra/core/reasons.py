@@ -337,6 +337,16 @@ class Reason(Enum):
         "The account holds fewer coins, or less of the project's token, than this takes. Nothing was sent: get more, "
         "and try again.",
     )
+    SECRET_MODEL = _chain(
+        "secret_model",
+        "the model is secret",
+        "A sealed model becomes public only if it wins. Until then, only its contributor and operators can read it.",
+    )
+    NO_KEY = _chain(
+        "no_key",
+        "the winner's key is not published",
+        "A sealed model has won, and an operator or its contributor must still publish its key. Try again later.",
+    )
     NEW_CHAMPION = _chain(
         "new_champion",
         "the champion has changed",

@@ -15,7 +15,7 @@ from torch import Tensor, nn
 from zarathustra.converters.graph.builder import POSITION, Array
 from zarathustra.converters.modules.state import read_values
 from zarathustra.core.errors import Invalid
-from zarathustra.core.limits import MAX_ARTEFACT_BYTES
+from zarathustra.core.limits import MAX_MODEL_BYTES
 from zarathustra.core.reasons import Reason
 from zarathustra.formats.architecture import (
     ARCHITECTURE_5,
@@ -63,12 +63,12 @@ def require_size(module: nn.Module) -> None:
         raise Invalid(Reason.TOO_EXPENSIVE, f"{why}. Choose a smaller model, or remove some of its layers")
     trainable = sum(one.numel() for one in parameters if one.requires_grad)
     # A submission may take the size of a file, less half of the base. See `compute_parameters_limit`.
-    base_limit = min(MAX_ARTEFACT_BYTES, 4 * trainable + 8 * (count - trainable))
-    if trainable > (most := (MAX_ARTEFACT_BYTES - base_limit // 2) // 4):
+    base_limit = min(MAX_MODEL_BYTES, 4 * trainable + 8 * (count - trainable))
+    if trainable > (most := (MAX_MODEL_BYTES - base_limit // 2) // 4):
         why = f"the module has {trainable:,} trainable weights, and the limit at its size is {most:,}"
         raise Invalid(Reason.OVERSIZE, f"{why}. Freeze layers with `requires_grad_(False)`, or use a peft adapter")
     frozen_bytes = sum(_narrow(one).nbytes for one in parameters if not one.requires_grad)
-    _require_base_size(4 * trainable + frozen_bytes, MAX_ARTEFACT_BYTES)
+    _require_base_size(4 * trainable + frozen_bytes, MAX_MODEL_BYTES)
 
 
 def encode_module(traced: TracedModule, formats: Sequence[str] = MODULE_FORMATS) -> tuple[bytes, bytes]:

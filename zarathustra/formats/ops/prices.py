@@ -14,7 +14,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from math import prod
 
-from zarathustra.core.limits import MAX_ARTEFACT_BYTES, MAX_DATA_BYTES
+from zarathustra.core.limits import MAX_DATA_BYTES, MAX_MODEL_BYTES
 from zarathustra.formats.limits import STANDARD_MODEL_BYTES
 from zarathustra.formats.ops.costs import Arguments, Cost, Shape
 
@@ -114,7 +114,7 @@ FLOAT32_LARGE_PRICE = replace(
     LARGE_PRICE,
     read=FLOAT32_PRICE.read,
     max_parameters=150_000_000,
-    max_base_bytes=MAX_ARTEFACT_BYTES,
+    max_base_bytes=MAX_MODEL_BYTES,
     max_nodes=1024,
     max_resident_elements=200_000_000,
 )

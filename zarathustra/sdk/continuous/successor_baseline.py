@@ -19,7 +19,6 @@ from zarathustra.core.promotion import MIN_ROUNDS
 from zarathustra.core.reasons import Reason
 from zarathustra.core.statistics.worst_half import get_batching
 from zarathustra.core.types import ProjectId, Seed, SubmissionIndex
-from zarathustra.formats.limits import MAX_PARAMETERS_BYTES
 from zarathustra.scoring.owner_code.arrays import Array
 from zarathustra.sdk.continuous import limits, supervised
 from zarathustra.sdk.continuous.drafts import ContinuousOptions
@@ -34,6 +33,7 @@ from zarathustra.sdk.continuous.trial import TorchTrial, get_round_key
 from zarathustra.sdk.network.client import OpenReader, Reader
 from zarathustra.sdk.network.config import Network
 from zarathustra.sdk.projects.download import fetch_artefacts
+from zarathustra.sdk.projects.models import fetch_model
 from zarathustra.sdk.projects.predecessor import RECORD, encode_record
 from zarathustra.telemetry.status_line import report_rounds
 
@@ -177,8 +177,7 @@ async def _iter_earlier_models(
             if (project_id, index) == (champion.project_id, champion.index):
                 continue
             try:
-                cid = await reader.market.fetch_parameters_cid(project_id, index)
-                weights = await reader.artefacts.fetch(cid, max_bytes=MAX_PARAMETERS_BYTES)
+                weights = await fetch_model(reader, project_id, index)
             except ZarathustraError as error:
                 if project_id == champion.project_id and isinstance(error, Retry):
                     raise Retry(error.reason, UNAVAILABLE.format(_name_model(project_id, index))) from error

@@ -88,12 +88,13 @@ def _describe_score(measure: Measure, provenance: Provenance) -> Iterator[str]:
     score = _escape(measure.format_score(champion.challenger_score))
     yield f"The operators of a Zarathustra network agreed on **{score}** ({direction} is better)."
     yield _escape(provenance.review.finding)
+    encryption = ", which is encrypted with a key that the market has published" if provenance.is_sealed else ""
     facts = {
         "model": provenance.status,
         "test data": describe_test_data(measure, is_gated=provenance.is_gated),
         "goal": _escape(measure.format_goal()),
         "market": f"`{format_address(provenance.market)}` on chain {provenance.chain_id}",
-        "scored file": _escape(champion.parameters_cid),
+        "scored file": _escape(champion.parameters_cid) + encryption,
         "to check the score": f"`zarathustra verify {provenance.project_id} {provenance.index}`",
     }
     yield "\n".join(f"- {capitalize(label)}: {text}" for label, text in facts.items() if text)

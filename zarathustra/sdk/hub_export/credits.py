@@ -43,6 +43,7 @@ class Provenance:
     review: ChampionReview = field(default_factory=ChampionReview)
     notes: Sequence[Note] = ()
     names: Mapping[Address, str] = field(default_factory=dict)
+    is_sealed: bool = False
 
 
 async def fetch_provenance(
@@ -78,6 +79,7 @@ async def fetch_provenance(
         review=review,
         notes=[note for note in notes or () if note.index <= index],
         names=await find_names(reader, accounts),
+        is_sealed=await reader.market.fetch_offer(project_id, index) is not None,
     )
 
 

@@ -5,7 +5,6 @@ from contextlib import suppress
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import ProjectId
-from zarathustra.formats.limits import MAX_PARAMETERS_BYTES
 from zarathustra.formats.metadata import ADAPTER_CONFIG, LINKED_FILES, MODEL_SOURCE
 from zarathustra.formats.text_tasks import has_text_tasks
 from zarathustra.sdk.hub_export.card import write_card
@@ -14,6 +13,7 @@ from zarathustra.sdk.hub_export.weights import convert_champion
 from zarathustra.sdk.network.client import Reader
 from zarathustra.sdk.projects.definition import Artefacts
 from zarathustra.sdk.projects.download import fetch_referenced_file, fetch_spec
+from zarathustra.sdk.projects.models import fetch_model
 
 
 async def fetch_hub_files(
@@ -29,7 +29,7 @@ async def fetch_hub_files(
         with suppress(Invalid):  # the file is too large, or was taken down
             attachments[name] = await fetch(spec.linked_files[name], max_bytes=LINKED_FILES[name])
     # The weights come from the card's own verdict, because the champion can change at any time.
-    weights = await fetch(provenance.champion.parameters_cid, max_bytes=MAX_PARAMETERS_BYTES)
+    weights = await fetch_model(reader, project_id, provenance.index)
     base = await fetch_referenced_file(reader, spec.get_file("architecture"))
     evaluator = spec.get_file("evaluator")
     data = await fetch_referenced_file(reader, evaluator) if has_text_tasks(evaluator) else b""  # has the tokenizer

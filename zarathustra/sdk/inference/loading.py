@@ -18,7 +18,7 @@ from zarathustra.files.reading import read_file
 from zarathustra.files.user_files import read_text
 from zarathustra.files.weights import read_base
 from zarathustra.formats.evaluators.data_set import read_arrays
-from zarathustra.formats.limits import MAX_ARCHITECTURE_BYTES, MAX_EVALUATOR_BYTES, MAX_PARAMETERS_BYTES
+from zarathustra.formats.limits import MAX_ARCHITECTURE_BYTES, MAX_EVALUATOR_BYTES
 from zarathustra.formats.model_file import read_model
 from zarathustra.formats.preprocessing import MAX_BYTES as MAX_PREPROCESSING_BYTES
 from zarathustra.formats.preprocessing import (
@@ -50,6 +50,7 @@ from zarathustra.sdk.projects.folder import (
     PREPROCESSING,
     read_project_model,
 )
+from zarathustra.sdk.projects.models import fetch_model
 from zarathustra.sdk.projects.scoring import is_in_competition
 from zarathustra.telemetry.user_warnings import warn_user
 
@@ -76,9 +77,8 @@ async def fetch_predictor(reader: Reader, project_id: ProjectId, champion: int |
 async def _fetch_champion(reader: Reader, project_id: ProjectId, champion: int | None) -> Predictor:
     index, _ = await select_champion_to_use(reader, project_id, champion)
     project = await reader.market.fetch_project(project_id)
-    parameters_cid = await reader.market.fetch_parameters_cid(project_id, index)
     spec = await fetch_spec(reader, project_id, "architecture", "preprocessing", project=project)
-    parameters = await reader.artefacts.fetch(parameters_cid, max_bytes=MAX_PARAMETERS_BYTES)
+    parameters = await fetch_model(reader, project_id, index)
     document, preprocessing = spec.get_file("architecture"), spec.get_file("preprocessing")
     predictor = Predictor(
         *read_model(spec.architecture, parameters, await fetch_referenced_file(reader, document)),

@@ -2,7 +2,6 @@
 
 from collections.abc import Mapping
 from contextlib import suppress
-from functools import partial
 from typing import get_args
 
 from zarathustra.core.errors import Invalid
@@ -17,6 +16,7 @@ from zarathustra.sdk.network.client import Reader
 from zarathustra.sdk.projects.definition import Artefacts
 from zarathustra.sdk.projects.folder import ARCHITECTURE, BASE, CHAMPION, DATA, EVALUATOR, METADATA, PREPROCESSING
 from zarathustra.sdk.projects.listing import fetch_metadata_file
+from zarathustra.sdk.projects.models import fetch_model
 from zarathustra.sdk.projects.preprocessing import fetch_linked_preprocessing
 from zarathustra.store.cid import choose_data
 
@@ -47,16 +47,14 @@ async def fetch_artefacts(
 ) -> Artefacts:
     """Download a project's artefacts, with the current or an earlier champion instead of the initial model."""
     if champion is None:
-        weights_cid = await reader.market.fetch_champion_cid(project_id)
-    else:
-        weights_cid = await reader.market.fetch_parameters_cid(project_id, champion)
-    spec, fetch = await fetch_spec(reader, project_id), partial(reader.artefacts.fetch, max_bytes=MAX_PARAMETERS_BYTES)
+        champion = (await reader.market.fetch_stored_project(project_id)).champion_index
+    spec = await fetch_spec(reader, project_id)
     return Artefacts.from_spec(
         spec,
         base=await fetch_referenced_file(reader, spec.get_file("architecture")),
         data=await fetch_referenced_file(reader, spec.get_file("evaluator")),
         attachments=await _fetch_attachments(reader, spec) if attachments else {},
-        parameters=await fetch(weights_cid),
+        parameters=await fetch_model(reader, project_id, champion),
     )
 
 

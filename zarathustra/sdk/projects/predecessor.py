@@ -19,6 +19,7 @@ from zarathustra.formats.metadata import PREDECESSOR
 from zarathustra.sdk.network.client import Reader
 from zarathustra.sdk.network.polling import poll
 from zarathustra.sdk.projects.definition import Artefacts, Terms
+from zarathustra.sdk.projects.models import fetch_model_cid
 from zarathustra.sdk.projects.objections import OVERRIDE, Objector
 from zarathustra.sdk.projects.packed_code import is_environment_test
 from zarathustra.sdk.projects.scoring import is_in_competition
@@ -112,13 +113,13 @@ class PredecessorCheck:
         recorded = self._read_record(project_id)
         if recorded == champion:
             return champion
-        market, baseline = self.reader.market, compute_cid(self.artefacts.parameters)
-        if baseline == await market.fetch_parameters_cid(project_id, champion):
+        baseline = compute_cid(self.artefacts.parameters)
+        if baseline == await fetch_model_cid(self.reader, project_id, champion):
             return champion
         if recorded is not None:
             return recorded
-        for index in (BASELINE_INDEX, *await market.fetch_winners(project_id)):
-            if baseline == await market.fetch_parameters_cid(project_id, index):
+        for index in (BASELINE_INDEX, *await self.reader.market.fetch_winners(project_id)):
+            if baseline == await fetch_model_cid(self.reader, project_id, index):
                 return index
         return None
 

@@ -18,8 +18,7 @@ from zarathustra.core.project import ProjectStatus
 from zarathustra.core.promotion import ModelRun
 from zarathustra.core.reasons import Reason
 from zarathustra.core.rewards import compute_reward
-from zarathustra.core.types import Address, Cid, ProjectId, Seed
-from zarathustra.formats.limits import MAX_PARAMETERS_BYTES
+from zarathustra.core.types import Address, Cid, ProjectId, Seed, SubmissionIndex
 from zarathustra.formats.report import compute_scores
 from zarathustra.formats.spec import ProjectSpec
 from zarathustra.scoring.evaluation import Score, evaluate
@@ -30,6 +29,7 @@ from zarathustra.sdk.projects.champions import review_champions
 from zarathustra.sdk.projects.definition import Artefacts, Terms
 from zarathustra.sdk.projects.download import fetch_spec
 from zarathustra.sdk.projects.listing import fetch_market_warnings
+from zarathustra.sdk.projects.models import fetch_model, fetch_model_cid
 from zarathustra.sdk.projects.objections import OVERRIDE, Objector
 from zarathustra.sdk.projects.packed_code import is_environment_test
 from zarathustra.sdk.projects.predecessor import count_queued, describe_queue
@@ -44,10 +44,10 @@ RISK: Final = "If such a model beats your baseline, anybody can be paid for it a
 
 @dataclass(frozen=True)
 class Sibling:
-    """Another project of the same owner, whose champion fits the new project and is not its baseline."""
+    """Another project of the same owner, whose champion fits the new project."""
 
     project_id: ProjectId
-    champion: Cid
+    champion: SubmissionIndex
 
 
 @dataclass(frozen=True)
@@ -94,14 +94,13 @@ class SiblingCheck:
         for project_id, stored in (await self.reader.market.fetch_projects_of(self.owner)).items():
             try:
                 sibling = await self._inspect(project_id, stored)
-            except ZarathustraError as error:  # pruned logs, or a lost file
+                if sibling and len(siblings) == MAX_SCORED:
+                    raise Invalid(Reason.OVERSIZE, f"only the newest {MAX_SCORED} are scored")
+                if sibling and await fetch_model_cid(self.reader, project_id, sibling.champion) != baseline:
+                    siblings.append(sibling)
+            except ZarathustraError as error:  # such as pruned logs, or a lost file
                 self._failures[project_id] = error
-                continue
-            if sibling and sibling.champion != baseline:
-                siblings.append(sibling)
-        for sibling in siblings[MAX_SCORED:]:
-            self._failures[sibling.project_id] = Invalid(Reason.OVERSIZE, f"only the newest {MAX_SCORED} are scored")
-        return siblings[:MAX_SCORED]
+        return siblings
 
     async def _inspect(self, project_id: ProjectId, stored: StoredProject) -> Sibling | None:
         """Return a project if it has a winner that fits. Warn if it is closed, and its queue may still yield one."""
@@ -116,10 +115,7 @@ class SiblingCheck:
             return None
         if has_queue:
             self.objector.warn(describe_queue(project_id))
-        if not stored.champion_index:
-            return None
-        champion = await self.reader.market.fetch_parameters_cid(project_id, stored.champion_index)
-        return Sibling(project_id, champion)
+        return Sibling(project_id, stored.champion_index) if stored.champion_index else None
 
     async def _score_champions(self, siblings: Sequence[Sibling], open_scorer: OpenScorer) -> dict[Sibling, int]:
         """Return each champion's proven gain over the new baseline, all on the same seed."""
@@ -129,18 +125,18 @@ class SiblingCheck:
             for sibling in siblings:
                 report_step(f"scoring the champion of your project {sibling.project_id}")
                 try:
-                    gains[sibling] = await self._compute_gain(sibling.champion, score_once)
+                    gains[sibling] = await self._compute_gain(sibling, score_once)
                 except ZarathustraError as error:
                     self._failures[sibling.project_id] = error
         return gains
 
-    async def _compute_gain(self, champion: Cid, score: Score) -> int:
+    async def _compute_gain(self, sibling: Sibling, score: Score) -> int:
         request = EvaluateRequest(
             input_hash=bytes(32),
             architecture=self.artefacts.architecture,
             evaluator=self.artefacts.evaluator,
             champion=self.artefacts.parameters,
-            challenger=await self.reader.artefacts.fetch(champion, max_bytes=MAX_PARAMETERS_BYTES),
+            challenger=await fetch_model(self.reader, sibling.project_id, sibling.champion),
             seed=self._seed,
             rounds=self.terms.rounds,
             k=1,

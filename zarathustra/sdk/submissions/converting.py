@@ -7,6 +7,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final
 
+from zarathustra.chain.market import BASELINE_INDEX
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Cid, ProjectId
@@ -22,6 +23,7 @@ from zarathustra.formats.preprocessing import PredictionFiles
 from zarathustra.sdk.network.client import Reader
 from zarathustra.sdk.projects.definition import Artefacts
 from zarathustra.sdk.projects.download import fetch_referenced_file, fetch_spec
+from zarathustra.sdk.projects.models import fetch_model
 from zarathustra.sdk.projects.pulled_folder import restore_champion_records
 from zarathustra.telemetry.user_warnings import warn_user
 
@@ -214,10 +216,8 @@ async def _fetch_artefacts(reader: Reader, project_id: ProjectId) -> Artefacts:
 
 async def _fetch_model_to_beat(reader: Reader, project_id: ProjectId, artefacts: Artefacts) -> bytes:
     if artefacts.spec.is_competition:
-        cid = (await reader.market.fetch_project(project_id)).params.parameters_cid
-    else:
-        cid = await reader.market.fetch_champion_cid(project_id)
-    return await reader.artefacts.fetch(cid, max_bytes=MAX_PARAMETERS_BYTES)
+        return await fetch_model(reader, project_id, BASELINE_INDEX)
+    return await fetch_model(reader, project_id, (await reader.market.fetch_stored_project(project_id)).champion_index)
 
 
 def _import_for_project(

@@ -140,6 +140,7 @@ def parse_toml(text: str, *, parse_float: Callable[[str], Any] = float) -> dict[
     """Parse a TOML document. Raises ValueError with the line number."""
     # The newline makes errors on the last line report a line number.
     text = _normalize_spaces(text, _TOML_TEXTS).replace("\r\n", "\n") + "\n"
+    _refuse_long_keys(text)
     try:
         return tomllib.loads(text, parse_float=parse_float)
     except RecursionError:
@@ -150,6 +151,16 @@ def parse_toml(text: str, *, parse_float: Callable[[str], Any] = float) -> dict[
             raise ValueError("the file ends too early: a bracket or a quote is not closed") from None
         position = _find_lines(text)[int(place[1]) - 1] + int(place[2]) - 1
         raise _error_at(text, position, _explain_toml(text, position, str(error)[: place.start()])) from None
+
+
+def _refuse_long_keys(text: str) -> None:
+    """Raise ValueError for a dotted key with too many parts, for which tomllib needs quadratic time and memory."""
+    dots = 0
+    for match in re.finditer(rf"{_TOML_TEXTS}|[.,=\n]", text, flags=re.DOTALL):
+        if match[0] in (",", "=", "\n"):
+            dots = 0
+        elif match[0] == "." and (dots := dots + 1) > MAX_NESTING:
+            raise _error_at(text, match.start(), f"a key has more than {MAX_NESTING} dots: put text in quotes")
 
 
 def build_object(pairs: Sequence[tuple[str, Any]], text: str) -> dict[str, Any]:

@@ -47,7 +47,7 @@ EXPLANATIONS: Final[Mapping[str, str]] = {
         "The relayer has reached a limit, or does not serve this competition. You do not need it: send ETH to your "
         "account, and pay for the entry yourself."
     ),
-    "oversize": "The artefact exceeds its size limit. Publish a smaller one.",
+    "oversize": "The file exceeds its size limit. Check that it is the right file, or make it smaller.",
     "cid_mismatch": "The downloaded bytes do not hash to the requested CID.",
     "unavailable": "A file or its server is unavailable, so try again later. Your own IPFS node must pin your files.",
     "bad_format": "This release does not support the file's `format`.",

@@ -15,6 +15,7 @@ import pyarrow as pa
 
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
+from zarathustra.datasets.tables.memory import require_allowance
 from zarathustra.datasets.tables.table import refuse
 from zarathustra.files.reading import read_file
 
@@ -38,13 +39,14 @@ def read_unpacked(path: Path, *, max_bytes: int) -> bytes:
     several tables.
     """
     content = read_file(path, max_bytes=max_bytes)
+    file_bytes = len(content)
     try:
         if content.startswith(b"PK\x03\x04") and identify_zip(content) == "archive":
             with zipfile.ZipFile(BytesIO(content)) as archive:
-                content = _read_limited(archive.open(_choose_member(archive.namelist())), max_bytes)
+                content = _read_limited(archive.open(_choose_member(archive.namelist())), max_bytes, file_bytes)
         for magic, open_stream in _OPENERS.items():
             if re.match(magic, content):
-                content = _read_limited(open_stream(BytesIO(content)), max_bytes)
+                content = _read_limited(open_stream(BytesIO(content)), max_bytes, file_bytes)
     except (*DAMAGE, ValueError) as error:
         raise refuse("cannot unpack the file: it is damaged or incomplete, or has a password", path=path) from error
     if content[257:263] in (b"ustar\0", b"ustar "):
@@ -71,12 +73,13 @@ def _choose_member(names: list[str]) -> str:
     return found[0]
 
 
-def _read_limited(stream: Any, max_bytes: int) -> bytes:
+def _read_limited(stream: Any, max_bytes: int, file_bytes: int) -> bytes:
     """Read a stream up to a limit: a small file can unpack to more than the memory holds."""
     content = BytesIO()
     with stream:
         while block := stream.read(BLOCK_BYTES):
             if content.tell() + len(block) > max_bytes:
                 raise Invalid(Reason.OVERSIZE, "the unpacked file is too large", limit=max_bytes)
+            require_allowance(content.tell() + len(block), file_bytes)
             content.write(block)
     return content.getvalue()

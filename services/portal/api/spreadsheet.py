@@ -44,7 +44,7 @@ def write_ranking(metric: str, ranking: Iterable[Standing], board: Iterable[Publ
     def describe(account: str) -> Sequence[object]:
         row, shown = final.get(account) or Standing(account, name=public[account].name), public.get(account)
         on_board = (shown.place, shown.value) if shown else (None, None)
-        return row.place, account, escape_cell(row.name), metric, row.value, row.source, *on_board
+        return row.place, account, escape_cell(row.name), escape_cell(metric), row.value, row.source, *on_board
 
     return _write_table(RANKING_COLUMNS, map(describe, dict.fromkeys([*final, *public])))
 

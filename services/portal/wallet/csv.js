@@ -1,7 +1,7 @@
 // Splits a CSV file into named columns of clean text, as zarathustra/datasets/tables/csv_file.py does.
 import { isNumber } from "./cells.js";
 import { decodeLeniently, decodeUnicode } from "./decoding.js";
-import { cleanText, foldCase, quote, TRY_COMMAND_LINE } from "./texts.js";
+import { cleanText, foldCase, quote, TRY_COMMAND_LINE, unescapeCell } from "./texts.js";
 
 const DELIMITERS = [",", ";", "\t", "|", " "];
 const MIN_UNIFORM = 0.8; // of the rows, for spaces to count as the delimiter
@@ -41,7 +41,8 @@ export function readTable(content, request) {
 export function findColumn(name, names) {
   const found = names.includes(name) ? [name] : names.filter((one) => foldCase(one) === foldCase(name));
   if (found.length === 1) return found[0];
-  const shown = names.slice(0, MAX_NAMES_SHOWN).map((one) => quote(one)).join(", ") || "none";
+  if (!names.length) throw new Error(`there is no column ${quote(name)}: add it to the table`);
+  const shown = names.slice(0, MAX_NAMES_SHOWN).map((one) => quote(one)).join(", ");
   const more = names.length > MAX_NAMES_SHOWN ? ` and ${names.length - MAX_NAMES_SHOWN} more` : "";
   throw new Error(`there is no column ${quote(name)}: name one of ${shown}${more}`);
 }
@@ -59,7 +60,8 @@ export function* splitRows(text, delimiter) {
       const inside = match[1] ?? match[2];
       if (inside === undefined && match[0].trimStart().startsWith('"')) row.unclosed ||= line;
       if (inside?.includes("\n")) row.line = line += inside.split("\n").length - 1;
-      row.cells.push(cleanText(inside === undefined ? match[0] : inside.replaceAll('""', '"') + (match[3] ?? "")));
+      const written = inside === undefined ? match[0] : inside.replaceAll('""', '"') + (match[3] ?? "");
+      row.cells.push(unescapeCell(cleanText(written)));
       position = cell.lastIndex + 1;
     } while (text[position - 1] === delimiter);
     yield row;

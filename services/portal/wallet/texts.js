@@ -13,8 +13,13 @@ export function cleanText(text) {
   return narrow.replace(INVISIBLE, "").normalize().replace(/[\s\x1c-\x1f\x85]+/g, " ").trim();
 }
 
+// Remove the apostrophes that guard formulas, as zarathustra/core/formatting/spreadsheets.py does.
+export function unescapeCell(text) {
+  return text.replace(/(^|;)'(?=[ "]*[=+\-@])/g, "$1");
+}
+
 export function foldCase(text) {
-  return cleanText(text).toUpperCase().toLowerCase();
+  return unescapeCell(cleanText(text)).toUpperCase().toLowerCase();
 }
 
 // Python's `repr` of a text's first characters.

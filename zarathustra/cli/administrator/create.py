@@ -1,6 +1,7 @@
 """`zarathustra network create`: write the folder that runs a network's website, and deploy on a public chain."""
 
 import asyncio
+import shlex
 import sys
 from collections.abc import Mapping
 from functools import partial
@@ -185,10 +186,13 @@ def _show_next_steps(steps: Steps, founding: Founding, folder: WebsiteFolder) ->
     usdc = f" and {founding.funding.usdc_bonds:,} USDC" if founding.usdc else ""
     funds, relayer = f"{founding.funding.relayer_eth} ETH{usdc}", folder.relayer_address
     steps.add("relayer", f"{format_address(relayer)}: send it {funds}", relayer=relayer)
-    steps.add("start it with", f"cd {folder.path} && docker compose up -d")
+    steps.add("start it with", f"cd {shlex.quote(str(folder.path))} && docker compose up -d")
     gas = " --gas '0.01 ETH'" if founding.has_test_preset else ""
     steps.add("operators run", f"zarathustra operator init --network {founding.url} --domain THEIR-DOMAIN{gas}")
     steps.add("users run", f"zarathustra network add main {founding.url}", url=founding.url)
     if not adopt_network(folder.network_file):
-        steps.add("your profile", f"keeps its other network: pass --network {folder.network_file} to use this one")
+        steps.add(
+            "your profile",
+            f"keeps its other network: pass --network {shlex.quote(str(folder.network_file))} to use this one",
+        )
     steps.finish()

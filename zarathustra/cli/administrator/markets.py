@@ -1,5 +1,6 @@
 """`zarathustra admin deploy-market` and `admit-market`: add new market contracts that share the same operators."""
 
+import shlex
 from dataclasses import replace
 from pathlib import Path
 from typing import Any
@@ -49,7 +50,7 @@ def deploy(network: NetworkFile, account: Account, number: int, out: Path, as_js
         record = administrate(network, account, check_chain_and_deploy)
         write(dump_network(replace(network, record=record)))
     rows = {name: format_address(address) for name, address in find_market(record, number).addresses.items()}
-    then_run = f"zarathustra admin admit-market {number} --network {out}"
+    then_run = f"zarathustra admin admit-market {number} --network {shlex.quote(str(out))}"
     echo_command_result(to_document(record), {**rows, "written to": out, "then run": then_run}, as_json=as_json)
 
 

@@ -1,6 +1,7 @@
 """The commands of a network on one server: `network create --chain private`, and those that take its folder."""
 
 import asyncio
+import shlex
 from functools import partial
 from pathlib import Path
 from typing import Any, Final
@@ -53,9 +54,9 @@ def create_private(address: ServerAddress, parameters: Path | None, image: str, 
     show_address(address, steps)
     steps.add("open to", f"{EVERYBODY}, until you run `zarathustra network allow`")
     steps.add("folder", f"{folder.path} (all keys and data: back it up)", folder=str(folder.path))
-    steps.add("start it with", f"cd {folder.path} && {UP}")
+    steps.add("start it with", f"cd {shlex.quote(str(folder.path))} && {UP}")
     steps.add("hosts run", f"zarathustra config init --network {url} --allow-private-network")
-    steps.add("admit each with", f"zarathustra network admit {folder.path} THEIR-ADDRESS")
+    steps.add("admit each with", f"zarathustra network admit {shlex.quote(str(folder.path))} THEIR-ADDRESS")
     steps.finish()
 
 
@@ -116,7 +117,7 @@ def allow(folder: Path, ranges: tuple[str, ...], as_json: bool) -> None:
     allowed, steps = () if ranges == ("all",) else parse_ranges(ranges), Steps(as_json=as_json)
     PrivateFolder(folder).allow(allowed)
     steps.add("open to", format_ranges(allowed) or EVERYBODY, ranges=list(map(str, allowed)))
-    steps.add("apply it with", f"cd {folder} && {UP}")
+    steps.add("apply it with", f"cd {shlex.quote(str(folder))} && {UP}")
     steps.finish()
 
 
@@ -137,7 +138,7 @@ def set_address(folder: Path, url: str, as_json: bool, **options: Any) -> None:
     show_address(address, steps)
     if previous != str(address.url):
         steps.add("first", f"entrants without a join link back up their browser's account at {previous}/account")
-    steps.add("apply it with", f"cd {folder} && {UP}")
+    steps.add("apply it with", f"cd {shlex.quote(str(folder))} && {UP}")
     if previous != str(address.url):
         steps.add("users then run", f"zarathustra network add THEIR-PROFILE {address.url} --allow-private-network")
     steps.finish()
@@ -167,13 +168,16 @@ def upgrade(folder: Path, image: str | None, replace_edited: bool, as_json: bool
             for line in lines:
                 steps.add("changed", f"{file}: {line}")
         steps.add("previous files", backup, backup=str(backup))
-        steps.add("apply it with", f"cd {folder} && {RESTART}")
+        steps.add("apply it with", f"cd {shlex.quote(str(folder))} && {RESTART}")
     else:
         steps.add("up to date", f"{folder} has the files of {VERSION}")
     deployment_file = planned.folder.deployment_file
     if deployment_file.exists() and not has_market_since(load_record(deployment_file), NEWEST):
         steps.add("warning", "this network's market lets contributors be paid repeatedly for the same progress")
-        steps.add("new market", f"once all operators have upgraded, run `zarathustra network add-market {folder}`")
+        steps.add(
+            "new market",
+            f"once all operators have upgraded, run `zarathustra network add-market {shlex.quote(str(folder))}`",
+        )
     steps.finish()
 
 
@@ -194,7 +198,7 @@ def add_market_command(folder: Path, as_json: bool) -> None:
     if record.markets:  # also after a repetition, since the first run may have stopped before it printed these steps
         steps.add("market", f"{number}, with contracts {NEWEST.name}")
         steps.add("other operators", f"restart their services with {private.deployment_file}")
-        steps.add("apply it with", f"cd {folder} && {RESTART}")
+        steps.add("apply it with", f"cd {shlex.quote(str(folder))} && {RESTART}")
         steps.add("users upgrade", f"and run zarathustra network add THEIR-PROFILE {url} --allow-private-network")
     else:
         steps.add("up to date", f"the network was founded with contracts {NEWEST.name}")

@@ -1,5 +1,6 @@
 """`zarathustra submission sign-entry` and `pay-entry`: enter a model whose bond another account pays."""
 
+import shlex
 from pathlib import Path
 
 import click
@@ -59,7 +60,7 @@ def consent(
             lambda client: prepare_entry(client, tickets, ProjectId(project_id), content, force=parameters.force),
         )
         write(encode_entry(sign_entry(key, ticket, payer)))
-    echo_rows({"signed": file, "payer runs": f"zarathustra submission pay-entry {file}"})
+    echo_rows({"signed": file, "payer runs": f"zarathustra submission pay-entry {shlex.quote(str(file))}"})
 
 
 @click.command("pay-entry")

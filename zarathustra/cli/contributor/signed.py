@@ -1,5 +1,6 @@
 """`zarathustra submission sign-reveal` and `send-reveal`: let another account reveal your model for you."""
 
+import shlex
 from functools import partial
 from pathlib import Path
 
@@ -65,7 +66,7 @@ def sign(
 
     with reserve_file(file, mode=PRIVATE) as write:
         session.run(sign_and_save_reveal)
-    echo_rows({"signed": file, "then run": f"zarathustra submission send-reveal {file}"})
+    echo_rows({"signed": file, "then run": f"zarathustra submission send-reveal {shlex.quote(str(file))}"})
 
 
 async def _find_unrevealed(reader: Reader, session: Session, project_id: int, index: int) -> Ticket:

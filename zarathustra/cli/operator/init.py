@@ -257,7 +257,7 @@ class Setup:
             is_hidden = asyncio.run(fetch_missing_topics(self.bus, [Topic.ATTESTATIONS]))
         except ZarathustraError as error:
             return {"kafka": f"{error}: check --kafka, and the KAFKA_… variables of your login"}
-        user, operator = self.bus.username or "USER", format_address(Address(self.keys.operator_id))
+        user, operator = shlex.quote(self.bus.username or "USER"), format_address(Address(self.keys.operator_id))
         grant = f"ask Kafka's administrators to run `zarathustra topics acl {user} --operator {operator} --apply`"
         return {"kafka": f"you cannot see the network's topics: {grant}"} if is_hidden else {}
 
@@ -364,7 +364,9 @@ def _open_setup(folder: Path, steps: Steps, options: Mapping[str, Any]) -> Setup
     keys = _open_keys(folder, steps)
     if isinstance(options["network"], NetworkFile) and not adopt_network(network):
         save_network(network, saved := folder / "network.json")
-        steps.add("your profile", f"keeps its other network: pass --network {saved} to later commands")
+        steps.add(
+            "your profile", f"keeps its other network: pass --network {shlex.quote(str(saved))} to later commands"
+        )
     steps.add("account", f"{format_address(account.address)} (owns the stake)", account=account.address)
     steps.add("its keystore", f"{account.key_file} (back it up)")
     (repository, tag), namespace = options["image"], options["namespace"]

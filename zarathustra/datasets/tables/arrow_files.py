@@ -14,6 +14,7 @@ import pyarrow as pa
 from pyarrow import feather, parquet
 
 from zarathustra.datasets.tables.arrow_types import build_column, flatten_columns
+from zarathustra.datasets.tables.memory import require_allowance
 from zarathustra.datasets.tables.table import (
     MAX_CELLS,
     RawTable,
@@ -27,6 +28,7 @@ from zarathustra.datasets.tables.table import (
 PARQUET_ENDINGS: Final = frozenset({".parquet", ".parq", ".pq"})
 BATCH_ROWS: Final = 1 << 14
 HIVE_NULL: Final = "__HIVE_DEFAULT_PARTITION__"
+FEWER_ROWS: Final = "If that is right, save fewer rows, or save it as CSV"
 
 
 def list_parquet_parts(folder: Path) -> list[Path]:
@@ -45,8 +47,10 @@ def read_parquet(source: Path | bytes, request: Request) -> RawTable:
     total = sum(footer.row_group(group).num_rows for footer in footers for group in range(footer.num_row_groups))
     if not total:
         raise refuse("the table has no rows")
+    file_bytes = sum(len(part) if isinstance(part, bytes) else part.stat().st_size for part, _ in parts)
+    require_allowance(total, file_bytes, FEWER_ROWS)  # the sample's mask has a byte for each row
     batches: list[RawTable] = []
-    rows = 0
+    rows = kept_bytes = 0
     for table in _read_batches(parts):
         raw = read_arrow(table, request)
         if not batches:
@@ -55,6 +59,8 @@ def read_parquet(source: Path | bytes, request: Request) -> RawTable:
             raise refuse("the Parquet files in the folder have different columns: name one file")
         batches.append(replace(raw, lines=raw.lines + rows).keep(mask[rows : rows + len(table)], {}))
         rows += len(table)
+        kept_bytes += batches[-1].cells.nbytes
+        require_allowance(kept_bytes, file_bytes, FEWER_ROWS)
     cells = pa.concat_tables([batch.cells for batch in batches], promote_options="permissive")
     notes = {"parts": f"{len(parts)} Parquet files joined"} if len(parts) > 1 else {}
     notes |= {"sampled": f"{len(cells)} of {total} rows, at random"} if len(cells) < total else {}
@@ -102,15 +108,30 @@ def _count_cells(table: pa.Table) -> float:
 
 def read_feather(content: bytes, request: Request) -> RawTable:
     """Read a Feather file or an Arrow IPC stream."""
-    is_stream = content.startswith(b"\xff")
-    table = pa.ipc.open_stream(content).read_all() if is_stream else feather.read_table(pa.BufferReader(content))
+    is_first_version = content.startswith(b"FEA1")  # which has no compression
+    table = feather.read_table(pa.BufferReader(content)) if is_first_version else _read_ipc(content)
     table.validate(full=True)  # Arrow trusts the offsets in a file, and would crash on damaged ones
     return read_arrow(table, request)
+
+
+def _read_ipc(content: bytes) -> pa.Table:
+    if content.startswith(b"\xff"):
+        reader = batches = pa.ipc.open_stream(content)
+    else:
+        reader = pa.ipc.open_file(content)
+        batches = map(reader.get_batch, range(reader.num_record_batches))
+    kept, kept_bytes = [], 0
+    for batch in batches:
+        kept.append(batch)
+        kept_bytes += batch.get_total_buffer_size()
+        require_allowance(kept_bytes, len(content))
+    return pa.Table.from_batches(kept, reader.schema)
 
 
 def read_npz(content: bytes, request: Request) -> RawTable:
     """Read a NumPy `.npz` archive as a table. Each array is a column, with the rows along its first axis."""
     with np.load(BytesIO(content), allow_pickle=False) as archive:
+        require_allowance(sum(member.file_size for member in archive.zip.infolist()), len(content))
         names = [archive.files[position] for position in request.select(clean_names(archive.files))]
         try:
             arrays = {name: archive[name] for name in names}

@@ -20,7 +20,9 @@ from numpy.typing import NDArray
 from pyarrow import csv as arrow_csv
 
 from zarathustra.core.decoding import convert_to_utf8
+from zarathustra.core.formatting.spreadsheets import unescape_cell
 from zarathustra.datasets.tables.cells import MOST, POINT
+from zarathustra.datasets.tables.formulas import unescape_table
 from zarathustra.datasets.tables.layout import (
     HEAD_ROWS,
     Row,
@@ -30,6 +32,7 @@ from zarathustra.datasets.tables.layout import (
     repair_header,
     select_data,
 )
+from zarathustra.datasets.tables.memory import CELL_BYTES, require_allowance
 from zarathustra.datasets.tables.table import RawTable, Request, clean_text, refuse
 
 DELIMITERS: Final = (",", ";", "\t", "|", " ")
@@ -38,6 +41,8 @@ BATCH_ROWS: Final = 1 << 14
 MAX_CELL_BYTES: Final = 1 << 30
 _LINE_END: Final = re.compile(rb"\r\n|\r|\n")
 _QUOTED_CELL: Final = re.compile(rb'(?<![^\t\r\n])"[^\t\r\n]*')  # in a tab-separated file
+_ESCAPED: Final = re.compile(rb"'[-=+@ \"\x80-\xff]")
+SHORT_ROWS: Final = "Its rows are much shorter than its header: remove the names of columns that have no values"
 
 
 @dataclass(frozen=True)
@@ -61,9 +66,16 @@ def split_csv(content: bytes, request: Request) -> RawTable:
     raw = _split_with_arrow(content, sheet, request) or _split_with_python(content, sheet, request)
     if not len(raw.lines):
         raise refuse("the table has no rows below the names of its columns")
+    if _may_be_escaped(content):
+        raw = replace(raw, cells=unescape_table(raw.cells))
     # A file with commas between its cells rarely has them in its numbers too.
     raw = replace(raw, notes={**sheet.notes, **raw.notes}, decimal=POINT if sheet.delimiter == "," else None)
     return select_data(raw, request)
+
+
+def _may_be_escaped(content: bytes) -> bool:
+    """Return whether an apostrophe may guard a formula. Searching the bytes is much faster than searching each cell."""
+    return b"'" in content and _ESCAPED.search(content) is not None
 
 
 def split_head(content: bytes, request: Request) -> tuple[str, list[Row]]:
@@ -87,7 +99,10 @@ def _find_sheet(content: bytes, request: Request) -> Sheet:
 
 
 def _read_head(content: bytes, delimiter: str, skipped: int) -> list[Row]:
-    rows = ((line, list(map(clean_text, cells))) for line, cells in _read_rows(content, delimiter, skipped))
+    rows = (
+        (line, [unescape_cell(clean_text(cell)) for cell in cells])
+        for line, cells in _read_rows(content, delimiter, skipped)
+    )
     return list(islice((row for row in rows if any(row[1])), HEAD_ROWS))
 
 
@@ -192,6 +207,7 @@ def _split_with_python(content: bytes, sheet: Sheet, request: Request) -> RawTab
     lines, short, chunks = list[int](), list[int](), []
     while batch := list(islice(rows, BATCH_ROWS)):
         lines += [line for line, _ in batch]
+        require_allowance(len(lines) * width * CELL_BYTES, len(content), SHORT_ROWS)
         short += [line for line, cells in batch if len(cells) < width]
         columns = zip(*(_fit_row_to_header(row, width) for row in batch), strict=True)
         chunks.append([pa.array([cell or None for cell in column], pa.string()) for column in columns])

@@ -10,7 +10,8 @@ import numpy as np
 
 from zarathustra.core.decoding import decode_unicode
 from zarathustra.datasets.tables.arrow_files import read_mapping
-from zarathustra.datasets.tables.table import RawTable, Request, refuse
+from zarathustra.datasets.tables.memory import MAX_EXPANSION
+from zarathustra.datasets.tables.table import MAX_CELLS, RawTable, Request, refuse
 
 
 def read_json(content: bytes, request: Request) -> RawTable:
@@ -58,6 +59,7 @@ def _find_columns(document: Any) -> Mapping[str, Sequence[Any]]:
     if all(key.isdigit() for key in document):  # records by row number
         return _transpose(values)
     rows = dict.fromkeys(row for column in values for row in column)
+    _require_density(len(rows) * len(values), sum(map(len, values)))
     return {name: [column.get(row) for row in rows] for name, column in document.items()}
 
 
@@ -70,7 +72,15 @@ def _transpose(records: Any) -> dict[str, list[Any]]:
         raise refuse('the JSON file holds no table: write a list of records, such as [{"size": 80, "price": 9}]')
     records = [dict(_flatten(record, "")) for record in records]
     names = dict.fromkeys(name for record in records for name in record)
+    _require_density(len(records) * len(names), sum(map(len, records)))
     return {name: [record.get(name) for record in records] for name in names}
+
+
+def _require_density(cells: int, filled_cells: int) -> None:
+    """Refuse records that share so few keys that their table would be huge, and nearly all of its cells missing."""
+    if cells > max(MAX_CELLS, MAX_EXPANSION * filled_cells):
+        why = f"the records share almost no keys, so {filled_cells:,} values would make a table of {cells:,} cells"
+        raise refuse(f'{why}: give each record the same keys, such as {{"size": 80, "price": 9}}')
 
 
 def _flatten(record: Mapping[str, Any], prefix: str) -> Iterator[tuple[str, Any]]:

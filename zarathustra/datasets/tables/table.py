@@ -15,6 +15,7 @@ from numpy.typing import NDArray
 
 from zarathustra.core.decoding import EXCEL_ADVICE, NotUnicodeError
 from zarathustra.core.errors import Invalid
+from zarathustra.core.formatting.spreadsheets import unescape_cell
 from zarathustra.core.reasons import Reason
 from zarathustra.starter_kit.install_source import build_install_hint
 
@@ -131,6 +132,8 @@ class RawTable:
 def find_column(name: str, names: Sequence[str]) -> str:
     """Return a column's name as the table spells it. Raises Invalid(BAD_DATA), listing the table's columns."""
     found = [name] if name in names else [one for one in names if fold_name(one) == fold_name(name)]
+    if not names:
+        raise refuse(f"there is no column {name!r}: add it to the table")
     if len(found) != 1:
         raise refuse(f"there is no column {name!r}: name one of {_format_names(names)}")
     return found[0]
@@ -149,7 +152,7 @@ def _find_column_or_its_fields(name: str, names: Sequence[str]) -> list[str]:
 
 def fold_name(name: str) -> str:
     """Normalize a column name for case-insensitive comparison."""
-    return clean_text(name).casefold()
+    return unescape_cell(clean_text(name)).casefold()
 
 
 def clean_names(names: Sequence[str]) -> list[str]:

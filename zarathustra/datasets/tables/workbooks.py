@@ -1,13 +1,19 @@
 """Reads Excel and OpenDocument workbooks with python-calamine."""
 
 import csv
+import os
+import pickle
+import re
+import subprocess
+import sys
 from collections.abc import Sequence
-from io import BytesIO, StringIO
-from typing import Any
+from io import StringIO
+from typing import Any, Final
 
 import numpy as np
 import pyarrow as pa
 
+from zarathustra.datasets.tables import workbook_process
 from zarathustra.datasets.tables.arrow_types import build_column, format_value
 from zarathustra.datasets.tables.layout import (
     HEAD_ROWS,
@@ -17,9 +23,17 @@ from zarathustra.datasets.tables.layout import (
     parse_header,
     select_data,
 )
+from zarathustra.datasets.tables.memory import build_expansion_error, compute_allowance
 from zarathustra.datasets.tables.table import RawTable, Request, clean_text, import_optional, refuse
 
 Rows = Sequence[tuple[int, list[Any]]]  # row numbers and typed values
+
+WORKBOOK_FACTOR: Final = 2  # a cell is held twice while it is read: by calamine, and as a Python object
+OUT_OF_MEMORY: Final = re.compile(rb"MemoryError|memory allocation of")  # as Python and Rust report it
+STRAY_CELL: Final = (
+    "The usual cause is a stray cell far below or to the right of the table. "
+    "Press Ctrl+End in each sheet to find it, and delete its row and column, or copy the table into a new file"
+)
 
 
 def read_workbook(content: bytes, request: Request) -> RawTable:
@@ -56,18 +70,21 @@ def convert_first_sheet(content: bytes) -> tuple[str, list[str]]:
 
 def _read_sheets(content: bytes) -> dict[str, Rows]:
     """Return the rows that are not empty, for each visible sheet that has some."""
-    calamine = import_optional("python_calamine", "Excel and OpenDocument workbooks")
-    sheets: dict[str, Rows] = {}
-    try:
-        workbook = calamine.CalamineWorkbook.from_filelike(BytesIO(content))
-        for about in workbook.sheets_metadata:
-            if about.visible == calamine.SheetVisibleEnum.Visible and about.typ == calamine.SheetTypeEnum.WorkSheet:
-                sheet = workbook.get_sheet_by_name(about.name)
-                rows = enumerate(sheet.to_python(), start=(sheet.start or (0, 0))[0] + 1)
-                sheets[about.name] = [(line, values) for line, values in rows if any(one != "" for one in values)]
-    except calamine.CalamineError as error:
+    import_optional("python_calamine", "Excel and OpenDocument workbooks")
+    allowance = WORKBOOK_FACTOR * compute_allowance(len(content))
+    reader = subprocess.run(  # noqa: S603  (our own script, whose pickle is trusted too)
+        [sys.executable, "-P", workbook_process.__file__, str(allowance)],
+        input=content,
+        capture_output=True,
+        env={**os.environ, "PYTHONPATH": os.pathsep.join(sys.path)},
+        check=False,
+    )
+    if reader.returncode and OUT_OF_MEMORY.search(reader.stderr):
+        raise build_expansion_error(allowance, len(content), STRAY_CELL)
+    sheets = reader.stderr.decode(errors="replace") if reader.returncode else pickle.loads(reader.stdout)  # noqa: S301
+    if isinstance(sheets, str):
         why = "the file is not a readable Excel or OpenDocument workbook: remove its password, or save it as CSV"
-        raise refuse(why, cause=str(error)[:100]) from error
+        raise refuse(why, cause=sheets[-100:])
     return {name: rows for name, rows in sheets.items() if rows}
 
 

@@ -9,6 +9,7 @@ from pyarrow import parquet
 
 from zarathustra.datasets.tables.arrow_files import BATCH_ROWS
 from zarathustra.datasets.tables.arrow_types import convert_to_text
+from zarathustra.datasets.tables.formulas import escape_table
 
 
 def encode_table(
@@ -22,10 +23,11 @@ def encode_table(
     for position, kind in enumerate(cells.schema.types):
         if decimal and pa.types.is_floating(kind):
             texts[position] = pc.replace_substring(texts[position], ".", decimal)
+    escaped = escape_table(pa.table(texts, names=cells.column_names))
     with io.TextIOWrapper(content, encoding=encoding, newline="", write_through=True) as file:
         writer = csv.writer(file)
-        writer.writerow(cells.column_names)
-        for start in range(0, len(cells), BATCH_ROWS):
-            batch = (one[start : start + BATCH_ROWS].to_pylist() for one in texts if one is not None)
+        writer.writerow(escaped.column_names)
+        for start in range(0, len(escaped), BATCH_ROWS):
+            batch = (column[start : start + BATCH_ROWS].to_pylist() for column in escaped.columns)
             writer.writerows(zip(*batch, strict=True))
         return ".csv", content.getvalue()

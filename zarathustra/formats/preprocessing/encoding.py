@@ -10,6 +10,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from zarathustra.core.errors import Invalid
+from zarathustra.core.formatting.spreadsheets import unescape_cell
 from zarathustra.core.reasons import Reason
 from zarathustra.formats.evaluators.numbers import MAX_BOUND
 from zarathustra.formats.metadata import clean_text
@@ -159,6 +160,8 @@ def _build_matcher(categories: tuple[str, ...]) -> Callable[[object], int]:
     sensitive = set(list_case_sensitive(categories))
     exact = {normalize_category(one): index for index, one in enumerate(categories) if one in sensitive}
     folded = {fold_text(one): index for index, one in enumerate(categories) if one not in sensitive}
+    # A value that has passed through a CSV file can have gained or lost an apostrophe before a sign.
+    unescaped = {unescape_cell(normalize_category(one)): index for index, one in enumerate(categories)}
     numbers: dict[object, int] = {}
     for index, category in enumerate(categories):
         with suppress(ValueError):
@@ -168,7 +171,7 @@ def _build_matcher(categories: tuple[str, ...]) -> Callable[[object], int]:
         if not isinstance(value, str):
             return numbers.get(value, -1)
         name = normalize_category(value)
-        return exact.get(name, folded.get(name.casefold(), -1))
+        return exact.get(name, folded.get(name.casefold(), unescaped.get(unescape_cell(name), -1)))
 
     known: dict[object, int] = {one: match(one) for one in categories}
     return lambda value: known[value] if value in known else match(value)

@@ -17,6 +17,7 @@ import numpy as np
 
 from zarathustra.core.errors import Invalid
 from zarathustra.core.formatting.sentences import join_names
+from zarathustra.core.formatting.spreadsheets import escape_cell, unescape_cell
 from zarathustra.datasets.features import Rows, format_count
 from zarathustra.datasets.sources import MAX_TABLE_BYTES, read_cells
 from zarathustra.datasets.tables.columns import parse_columns
@@ -84,9 +85,9 @@ def write_sample(template: Template, constant: Array) -> bytes:
 def write_predictions(template: Template, rows: Iterable[Sequence[str]]) -> bytes:
     """Return a CSV file with these cells beside the template's first ids."""
     setup, text = template.setup, io.StringIO()
-    writer = csv.writer(text, lineterminator="\n")
-    writer.writerow([*setup.id_columns, *list_columns(setup, template.metric)])
-    writer.writerows([*one.split(SEPARATOR), *cells] for one, cells in zip(template.ids, rows, strict=False))
+    header = [*setup.id_columns, *list_columns(setup, template.metric)]
+    body = ([*one.split(SEPARATOR), *cells] for one, cells in zip(template.ids, rows, strict=False))
+    csv.writer(text, lineterminator="\n").writerows(map(escape_cell, cells) for cells in chain([header], body))
     return text.getvalue().encode()
 
 
@@ -95,7 +96,7 @@ def load_template(setup: PredictionFiles, metric: Metric, architecture: OpenArch
     try:
         lines, positions = csv.reader(io.StringIO(sample.decode())), range(len(setup.id_columns))
         first = list(islice(lines, 2))[1]
-        ids = [SEPARATOR.join(cells[at] for at in positions) for cells in chain([first], lines)]
+        ids = [unescape_cell(SEPARATOR.join(cells[at] for at in positions)) for cells in chain([first], lines)]
     except (UnicodeError, csv.Error, IndexError) as error:
         raise refuse("the host's sample submission is malformed") from error
     rows = architecture.inputs[0].num_values

@@ -12,6 +12,7 @@ from typing import Any, Final
 import numpy as np
 
 from zarathustra.core.errors import Invalid
+from zarathustra.core.formatting.spreadsheets import unescape_cell
 from zarathustra.datasets.features import Rows
 from zarathustra.datasets.tables.arrow_types import convert_to_text, is_moment
 from zarathustra.datasets.tables.columns import parse_columns
@@ -151,4 +152,5 @@ def _list_sort_keys(cells: Sequence[str]) -> Sequence[Any]:
 
 
 def _normalize(text: str) -> tuple[Decimal | str, ...]:
-    return tuple(Decimal(cell) if _NUMBER.fullmatch(cell) else cell.casefold() for cell in text.split(SEPARATOR))
+    cells = unescape_cell(text).split(SEPARATOR)
+    return tuple(Decimal(cell) if _NUMBER.fullmatch(cell) else cell.casefold() for cell in cells)

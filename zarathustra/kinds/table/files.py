@@ -7,7 +7,6 @@ value that it was clipped to, and numbers have about six significant digits.
 The columns are the inputs, then the group number and the weight if there are any, and then the targets.
 """
 
-import re
 from collections.abc import Mapping, Sequence
 from io import BytesIO
 from math import ceil, log10
@@ -18,6 +17,7 @@ import pyarrow as pa
 from pyarrow import csv, parquet
 
 from zarathustra.core.errors import Invalid
+from zarathustra.core.formatting.spreadsheets import escape_cell
 from zarathustra.core.reasons import Reason
 from zarathustra.drafting.tensors import INPUT, TARGET, list_extra_columns
 from zarathustra.formats.evaluators.data_set import read_arrays
@@ -41,8 +41,6 @@ from zarathustra.formats.preprocessing import (
 CSV, PARQUET = "train.csv", "train.parquet"
 PRECISION: Final = 2e-6  # of a standardized value in float32, with a margin
 MAX_LABEL_BYTES: Final = 2**30  # a hostile owner could repeat a huge category name in every row
-# Spreadsheets would run such a label as a formula, and labels come from the owner.
-FORMULA: Final = re.compile(r"[=+\-@].*[(|!]")
 
 
 def write_table(data: bytes, preprocessing: bytes) -> dict[str, bytes]:
@@ -131,7 +129,7 @@ def _write_csv(table: TablePreprocessing, arrays: Mapping[str, Array]) -> bytes:
     else:
         columns.append(pa.array(_decode_numbers(targets, target.mean, target.scale)))
     file = BytesIO()
-    csv.write_csv(pa.table(columns, names=list(map(_escape_spreadsheet_formula, [*names, target.name]))), file)
+    csv.write_csv(pa.table(columns, names=list(map(escape_cell, [*names, target.name]))), file)
     return file.getvalue()
 
 
@@ -144,7 +142,7 @@ def _decode_column(column: NumberColumn | CategoryColumn, features: Array) -> pa
 
 
 def _decode_labels(codes: Array, labels: Sequence[str | None]) -> pa.Array:
-    return pa.array([label and _escape_spreadsheet_formula(label) for label in labels], pa.string()).take(codes)
+    return pa.array([label and escape_cell(label) for label in labels], pa.string()).take(codes)
 
 
 def _decode_numbers(standardized: Array, mean: float, scale: float) -> Array:
@@ -159,7 +157,3 @@ def _format_dates(days: Array) -> Array:
         seconds = np.rint(days * 86_400).astype(np.int64)
     moments = np.datetime64(DATE_ORIGIN, "s") + seconds.astype("timedelta64[s]")
     return np.asarray(np.datetime_as_string(moments, "s" if (seconds % 86_400).any() else "D"))
-
-
-def _escape_spreadsheet_formula(label: str) -> str:
-    return f"'{label}" if FORMULA.match(label) else label

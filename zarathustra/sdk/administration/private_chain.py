@@ -1,5 +1,6 @@
 """The administrator's transactions on a private chain: its contracts, its first operator, and play money for hosts."""
 
+import shlex
 from collections.abc import Callable
 from dataclasses import replace
 from typing import Final
@@ -73,7 +74,7 @@ async def add_market(folder: PrivateFolder) -> DeploymentRecord:
     Raises Invalid(BAD_SETTING) if the folder still runs an earlier release, whose services could not read those files.
     """
     if (version := load_release(folder.path).version) != VERSION:
-        advice = f"first run `zarathustra network upgrade {folder.path}`"
+        advice = f"first run `zarathustra network upgrade {shlex.quote(str(folder.path))}`"
         raise Invalid(Reason.BAD_SETTING, f"{folder.path} runs release {version}, which lacks the new market: {advice}")
     published = load_network_file(folder.network_file)
     current = replace(published, record=load_record(folder.deployment_file))

@@ -2,6 +2,7 @@
 
 import os
 import secrets
+import shlex
 import shutil
 import sys
 from collections.abc import Mapping, Sequence
@@ -157,7 +158,7 @@ class PrivateFolder(WebsiteFolder):
     def _validate_upgraded(self) -> None:
         self.validate()
         if load_release(self.path) is RELEASE_0_6:  # its Compose files would ignore the setting
-            raise Invalid(Reason.BAD_SETTING, f"first run `zarathustra network upgrade {self.path}`")
+            raise Invalid(Reason.BAD_SETTING, f"first run `zarathustra network upgrade {shlex.quote(str(self.path))}`")
 
     def _set_variables(self, variables: Mapping[str, str]) -> None:
         self.save(".env", set_variables(self.read(".env") or "", variables).encode())

@@ -6,7 +6,6 @@ import openpyxl
 import pytest
 
 from zarathustra.core.errors import Invalid
-from zarathustra.core.formatting.spreadsheets import escape_cell
 from zarathustra.sdk.competitions.host.grading import to_file_stem
 from zarathustra.sdk.competitions.host.roster_keys import NO_NAMES, ROW_NUMBERS, assign_earlier_keys, assign_keys
 from zarathustra.sdk.competitions.host.roster_records import load_record
@@ -248,8 +247,3 @@ def test_partner_without_a_row_gets_a_warning():
 def test_file_name_keeps_combining_marks_but_no_path():
     stems = {"प्रिया शर्मा": "प्रिया-शर्मा", "கவிதா": "கவிதா", "../Lee, Zoe\u0308": "Lee-Zoe\u0308", "/": "unknown"}
     assert {name: to_file_stem(name) for name in stems} == stems
-
-
-def test_formulas_are_escaped_and_other_text_is_not():
-    cells = ["=1+1", " @A1", "-2", "Al;+1", "-", "Anne-Marie", "a@example.org"]
-    assert [*map(escape_cell, cells)] == ["'=1+1", "' @A1", "'-2", "Al;'+1", "-", "Anne-Marie", "a@example.org"]

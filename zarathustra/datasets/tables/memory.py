@@ -1,0 +1,27 @@
+"""Limits the memory into which a table file may expand, so that a small file cannot take gigabytes."""
+
+from typing import Final
+
+from zarathustra.core.errors import Invalid
+from zarathustra.core.reasons import Reason
+
+BASE_BYTES: Final = 256 << 20  # more than a table that was sampled to MAX_CELLS needs
+MAX_EXPANSION: Final = 100  # real tables compress by a factor of 3 to 30
+CELL_BYTES: Final = 8
+UNPACK: Final = "If that is right, save it without compression"
+
+
+def compute_allowance(file_bytes: int) -> int:
+    """Return the bytes into which a file of this size may expand."""
+    return BASE_BYTES + MAX_EXPANSION * file_bytes
+
+
+def require_allowance(needed_bytes: int, file_bytes: int, advice: str = UNPACK) -> None:
+    """Raise Invalid(OVERSIZE) if a file needs more memory than its size allows."""
+    if needed_bytes > (allowance := compute_allowance(file_bytes)):
+        raise build_expansion_error(allowance, file_bytes, advice)
+
+
+def build_expansion_error(allowance: int, file_bytes: int, advice: str) -> Invalid:
+    why = f"the file has {-(-file_bytes // 1024):,} KiB, but its table would take more than {allowance >> 20:,} MiB"
+    return Invalid(Reason.OVERSIZE, f"{why}. {advice}").with_own_remedy()

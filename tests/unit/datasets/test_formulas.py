@@ -42,7 +42,7 @@ def parse(text):
 
 def build_template(classes, ids):
     return Template(
-        PredictionFiles(("=id",), Target("@y", tuple(classes)), "cid"), get_metric("accuracy"), ids, len(ids), 1.0
+        PredictionFiles("=id", Target("@y", tuple(classes)), "cid"), get_metric("accuracy"), ids, len(ids), 1.0
     )
 
 

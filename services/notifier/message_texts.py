@@ -55,10 +55,20 @@ WORDS: Final[Mapping[type[Fact | Message], str]] = MappingProxyType(
         events.ProjectCancelled: "{place} is cancelled: its baseline could not be scored.",
         events.SubmissionCommitted: "{place} is committed.",
         events.SubmissionRevealed: "{place} is revealed.",
+        events.SubmissionOffered: "{place} is sealed: only operators can read it unless it wins {price} or more.",
         events.SubmissionReopened: "{place} has no verdict yet and gets another task. {meaning}",
         events.SubmissionExtended: "{place}: further tasks were prepaid: {tasks}.",
         events.SubmissionSettled: "{place} is settled: {outcome}. {meaning}",
         events.ModelImproved: "{place} is the new champion{meaning}.",
+        events.KeyAwaited: (
+            "{place}: the reward of {amount} waits for the model's key, which operators publish shortly. Without it,"
+            f" anybody can undo the win from block {{until}} on. If it is yours, {RESUME} publishes the key too."
+        ),
+        events.KeyPublished: "{place}: its key is published, so anybody can download the model.",
+        events.WinUndone: (
+            "{place}: its win is undone, because its key or that of the champion it beat was not published in time."
+            " The model stays secret, so it can be submitted again."
+        ),
         events.ChampionRestored: "{place} is the champion again.",
         events.RewardWithheld: "{place}: the reward of {amount} is withheld until block {until}.",
         events.RewardDisputed: "{place}: {disputer} disputes the reward.",
@@ -288,7 +298,7 @@ def _format_amount(amount: Wei, token: Token | None) -> str:
 
 
 def _format_field(name: str, value: Any, fact: Fact | Message | Reminder, token: Token | None) -> str:
-    if name == "amount":
+    if name in ("amount", "price"):
         return _format_amount(Wei(value), token)
     if name == "gain":
         return format_score(Micro(value))

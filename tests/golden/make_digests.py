@@ -30,6 +30,7 @@ from zarathustra.core.types import (
     Seed,
     SubmissionIndex,
     TaskId,
+    Wei,
 )
 from zarathustra.core.vote import Vote
 
@@ -93,6 +94,8 @@ def build_vectors() -> dict[str, Vectors]:
         "evaluation": evaluation_vectors(),
         "input": input_vectors(),
         "inputWithData": input_with_data_vectors(),
+        "offer": offer_vectors(),
+        "operatorKey": operator_key_vectors(),
         "possession": possession_vectors(),
         "reportHash": [vector(cid=cid, digest=digests.report_hash(cid)) for cid in CIDS],
         "reveal": reveal_vectors(),
@@ -182,6 +185,24 @@ def reveal_vectors() -> Vectors:
         committed = keccak(b"commitment %d" % index)
         digest = digests.reveal_digest(domain, committed, SubmissionIndex(index))
         cases.append(vector(commitment=committed, digest=digest, submission_index=index, **vars(domain)))
+    return cases
+
+
+def offer_vectors() -> Vectors:
+    cases = []
+    for index, (domain, price) in enumerate(zip(DOMAINS, (0, 10**18, 2**96 - 1), strict=True)):
+        committed, key_hash = keccak(b"commitment %d" % index), keccak(b"key %d" % index)
+        digest = digests.offer_digest(domain, committed, Wei(price), key_hash)
+        cases.append(vector(commitment=committed, digest=digest, key_hash=key_hash, price=price, **vars(domain)))
+    return cases
+
+
+def operator_key_vectors() -> Vectors:
+    cases = []
+    for index, (domain, signer) in enumerate(zip(DOMAINS, OPERATORS, strict=True)):
+        key = keccak(b"key %d" % index)
+        digest = digests.operator_key_digest(domain, signer, key)
+        cases.append(vector(digest=digest, key=key, signer=signer, **vars(domain)))
     return cases
 
 

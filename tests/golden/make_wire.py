@@ -22,7 +22,7 @@ ADDRESSES = {
 LENGTHS = dict.fromkeys(ADDRESSES, 20) | {"signature": 96, "performer_signature": 65, "public_key": 48, "bls_key": 128}
 AMOUNTS = {"pool", "budget", "max_reward", "reward_rate", "bond", "fee"}
 BIG = AMOUNTS | {"stake", "amount", "total_stake", "signed_stake", "bitmap", "culprits", "lost"}
-BIG |= {"guaranteed", "forfeited"}
+BIG |= {"guaranteed", "forfeited", "price"}
 
 
 def _make_fact(fact_class: type) -> Any:

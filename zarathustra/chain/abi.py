@@ -30,6 +30,7 @@ ADMINISTRATION: Final = "Administration"
 TIMELOCK: Final = "Timelock"
 EIGENLAYER_ADAPTER: Final = "EigenLayerAdapter"  # optional, and not in the deployment file
 PROJECT_DESK: Final = "ProjectDesk"  # ModelSubmission runs its code; in the deployment file from 0.4.0 on
+OFFER_DESK: Final = "OfferDesk"  # ModelSubmission runs its code too, from 0.12.0 on
 HOLDOUT_DESK: Final = "HoldoutDesk"  # Holdout runs its code from 0.5.0 on; in the deployment file from 0.6.0 on
 DEPLOYMENT_FACTORY: Final = "DeploymentFactory"  # creates the others, and has no role afterwards
 GATEWAYS: Final = "Gateways"  # belongs to no release: it can be added to any deployment

@@ -11,6 +11,7 @@ from typing import Any, Final, TypeVar
 
 from zarathustra.chain import abi
 from zarathustra.chain.abi import FACT_CLASSES, Contract, decode_fact, decode_result, encode_call
+from zarathustra.chain.awaited_keys import fetch_is_key_due
 from zarathustra.chain.events.logs import Log
 from zarathustra.chain.port import Deployment, Receipt, SeedHeader
 from zarathustra.chain.sending.flights import Journal
@@ -55,7 +56,6 @@ GAS_FLOORS: Final = {
     "offerFor": gas_costs.OFFER,
     "advance": gas_costs.OPENING,
 }
-NO_KEY_DUE: Final = ("NoKeyDue",)
 MAX_COUNTED_PENDING: Final = 1_000  # keeps a commit's floor below any block's gas limit
 
 F = TypeVar("F")
@@ -459,15 +459,22 @@ class MarketContract:
         await self._bind_market(project_id).simulate(function, *terms, *consent)
 
     async def publish_key(self, project_id: ProjectId, index: SubmissionIndex, key: bytes) -> Receipt | None:
-        """Publish a winner's key, which its reward waits for. Return None if the win needs no key any more.
+        """Publish a winner's key, which its reward waits for. Return None, and show it to nobody, if it is not due.
 
-        The RPC node sees the key even if the call reverts, so call this only once the win has its confirmations.
+        A reorg of the win would leave the model public and unpaid, so wait for the win's confirmations first.
         """
-        return await self._bind_market(project_id).send_unless_done(NO_KEY_DUE, "publishKey", project_id, index, key)
+        if not await fetch_is_key_due(self._sender.rpc, self._deployment.get_market(project_id), project_id, index):
+            return None
+        return await self._bind_market(project_id).send_unless_done(
+            ["NoKeyAwaited"], "publishKey", project_id, index, key
+        )
 
     async def undo_win(self, project_id: ProjectId, index: SubmissionIndex) -> Receipt | None:
-        """Undo a win that has had no key for KEY_BLOCKS. Return None if it has its key, or is undone already."""
-        return await self._bind_market(project_id).send_unless_done(NO_KEY_DUE, "undoWin", project_id, index)
+        """Undo a win that has had no key for KEY_BLOCKS. Return None if it has its key, or is undone already.
+
+        Raises Invalid(REVERTED) if it is too early, or if an earlier win must be undone first.
+        """
+        return await self._bind_market(project_id).send_unless_done(["NoKeyAwaited"], "undoWin", project_id, index)
 
     async def forfeit(self, project_id: ProjectId, index: SubmissionIndex) -> Receipt:
         """Abandon a submission without revealing its model, and lose one evaluation fee instead of the whole bond.

@@ -39,6 +39,7 @@ class RewardStatus(IntEnum):
     NONE = 0
     WITHHELD = 1
     DISPUTED = 2
+    AWAITING_KEY = 3  # of a sealed winner
 
 
 @dataclass(frozen=True)
@@ -155,7 +156,10 @@ class StoredTask:
 
 @dataclass(frozen=True)
 class WithheldReward:
-    """A reward that is withheld while its verdict can be disputed. It can be released from block `until`."""
+    """A reward that is withheld while its verdict can be disputed. It can be released from block `until`.
+
+    While its status is AWAITING_KEY, `until` is instead the first block in which anybody can undo the win.
+    """
 
     status: RewardStatus
     reward: Wei

@@ -49,7 +49,7 @@ TASK_TYPE = "Task(uint256 chainId,address modelSubmission,uint256 projectId,uint
 CONSENT_TYPE = "SigningConsent(address owner,bytes32 keyHash)"
 ENTRY_TYPE = "Entry(bytes32 commitment,address payer)"
 REVEAL_TYPE = "Reveal(bytes32 commitment,uint32 submissionIndex)"
-OFFER_TYPE = "Offer(bytes32 commitment,uint32 submissionIndex,uint96 price,bytes32 keyHash)"
+OFFER_TYPE = "Offer(bytes32 commitment,uint96 price,bytes32 keyHash)"
 OPERATOR_KEY_TYPE = "OperatorKey(address signer,bytes32 key)"
 CLAIM_TYPE = "Claim(bytes32 commitment,uint32 minGain,address payer)"
 PAYEE_TYPE = "Payee(uint256 projectId,address payee,uint64 sequence)"
@@ -177,12 +177,12 @@ def reveal_digest(domain: Domain, committed: bytes, index: SubmissionIndex) -> D
     return typed_data_digest(domain, hash_struct(REVEAL_TYPE, committed, index))
 
 
-def offer_digest(domain: Domain, committed: bytes, index: SubmissionIndex, price: Wei, key_hash: bytes) -> Digest:
+def offer_digest(domain: Domain, committed: bytes, price: Wei, key_hash: bytes) -> Digest:
     """Return the digest that a contributor signs (ECDSA) to let anyone offer its sealed model at this price.
 
     `key_hash` is the SHA-256 hash of the model's key, and `domain` is that of ModelSubmission.
     """
-    return typed_data_digest(domain, hash_struct(OFFER_TYPE, committed, index, price, key_hash))
+    return typed_data_digest(domain, hash_struct(OFFER_TYPE, committed, price, key_hash))
 
 
 def operator_key_digest(domain: Domain, signer: OperatorId, key: bytes) -> Digest:

@@ -323,6 +323,16 @@ class SubmissionRevealed:
 
 
 @dataclass(frozen=True)
+class SubmissionOffered:
+    """Event: the model that was just revealed is sealed, and wins only for a reward of at least `price`."""
+
+    project_id: ProjectId
+    index: SubmissionIndex
+    price: Wei
+    key_hash: bytes
+
+
+@dataclass(frozen=True)
 class HeadWaits:
     """Event: the first submission in a project's queue cannot be evaluated until the condition `need` is met.
 
@@ -368,6 +378,33 @@ class ModelImproved:
     project_id: ProjectId
     index: SubmissionIndex
     gain_lower_bound: Micro
+
+
+@dataclass(frozen=True)
+class KeyAwaited:
+    """Event: a sealed model has won, and its reward waits for its key. From block `until` on, the win can be undone."""
+
+    project_id: ProjectId
+    index: SubmissionIndex
+    amount: Wei
+    until: BlockNumber
+
+
+@dataclass(frozen=True)
+class KeyPublished:
+    """Event: anybody can open this winner's sealed model. `RewardWithheld` or `RewardPaid` follows."""
+
+    project_id: ProjectId
+    index: SubmissionIndex
+    key: bytes
+
+
+@dataclass(frozen=True)
+class WinUndone:
+    """Event: a win is void, because its key or an earlier champion's was not published. `RewardReturned` follows."""
+
+    project_id: ProjectId
+    index: SubmissionIndex
 
 
 @dataclass(frozen=True)
@@ -715,11 +752,15 @@ MarketFact: TypeAlias = (
     | SubmissionCommitted
     | SubmissionPaidFor
     | SubmissionRevealed
+    | SubmissionOffered
     | HeadWaits
     | SubmissionReopened
     | SubmissionExtended
     | SubmissionSettled
     | ModelImproved
+    | KeyAwaited
+    | KeyPublished
+    | WinUndone
     | ChampionRestored
     | RewardWithheld
     | RewardDisputed

@@ -3,9 +3,6 @@
 A test compares a model only with the champion, and can miss a rare failure. A contributor could therefore hide one in
 each of many small wins, and then sell their repair. The rule CAPPED stops that: after any win except the first, all
 rewards total at most the price of the winner's progress since the baseline, plus an allowance for the test's noise.
-
-A proven gain is well below the true one if the step is small. Markets that seal models therefore top a capped win up
-towards its measured gain, and let the contributor refuse a reward below its price.
 """
 
 from dataclasses import dataclass
@@ -15,7 +12,6 @@ from zarathustra.core.project import Project, RewardRule
 from zarathustra.core.types import Wei
 
 ALLOWANCE_PERCENT: Final = 10  # of the maximum reward
-TOP_UP_PERCENT: Final = 10  # of the maximum reward; without a limit, retries on a noisy test would pay
 
 
 class RewardTerms(Protocol):
@@ -34,8 +30,6 @@ class RewardTerms(Protocol):
 class Scored(Protocol):
     """The scores of a verdict, as in `Evaluation`, `Scores`, `Submission` and `SubmissionSettled`."""
 
-    @property
-    def champion_score(self) -> int: ...
     @property
     def challenger_score(self) -> int: ...
     @property
@@ -67,22 +61,19 @@ class Ledger:
 NO_WINS: Final = Ledger()
 
 
-def compute_payout(terms: RewardTerms, ledger: Ledger, scores: Scored, *, tops_up: bool, price: int = 0) -> Wei:
+def compute_payout(terms: RewardTerms, ledger: Ledger, scores: Scored, *, price: int = 0) -> Wei:
     """Return the reward for a verdict in a continuous project, or 0 if the model misses.
 
-    `ledger` is the state before the verdict. `tops_up` is `Release.seals_models` of the project's market, and `price`
-    is that of the model's offer.
+    `ledger` is the state before the verdict. `price` is that of the model's offer; a FIXED reward ignores it.
     """
     unpaid = compute_unpaid(terms, ledger, scores.challenger_score)
     reward = compute_reward(terms, scores.gain_lower_bound, unpaid=unpaid)
-    if reward and tops_up and terms.reward_rule is RewardRule.CAPPED:
-        reward = _top_up(terms, ledger, scores, reward)
     is_too_cheap = reward < price and terms.reward_rule is not RewardRule.FIXED
     return Wei(0) if is_too_cheap else reward
 
 
 def compute_reward(terms: RewardTerms, gain: int, *, guaranteed: int = 0, unpaid: int | None = None) -> Wei:
-    """Return the reward for a proven gain before any top-up, or 0 if the model does not win.
+    """Return the reward for a proven gain, or 0 if the model does not win.
 
     `guaranteed` is a competition's guaranteed part, and `unpaid` is the result of `compute_unpaid`.
     """
@@ -105,7 +96,8 @@ def compute_unpaid(terms: RewardTerms, ledger: Ledger, score: int) -> Wei | None
     """Return the most that the cap lets a model with this score earn, or None if no cap applies."""
     if not _is_capped(terms, ledger):
         return None
-    return Wei(max(0, _price_unpaid_progress(terms, ledger, score) + compute_allowance(terms)))
+    price = terms.reward_rate * (score - ledger.baseline_score)
+    return Wei(max(0, price + compute_allowance(terms) - ledger.rewards_paid))
 
 
 def compute_score_to_beat(terms: RewardTerms, ledger: Ledger, champion: int) -> int:
@@ -122,26 +114,9 @@ def compute_allowance(terms: RewardTerms) -> Wei:
     return Wei(terms.max_reward * ALLOWANCE_PERCENT // 100)
 
 
-def compute_max_top_up(terms: RewardTerms) -> Wei:
-    """Return the most that a top-up adds to one reward."""
-    return Wei(terms.max_reward * TOP_UP_PERCENT // 100)
-
-
 def is_paid_for(terms: RewardTerms, unpaid: int | None) -> bool:
     """Return whether the cap leaves less than the smallest reward, which turns a proven gain into NOT_IMPROVED."""
     return unpaid is not None and unpaid < compute_min_reward(terms)
-
-
-def _top_up(terms: RewardTerms, ledger: Ledger, scores: Scored, reward: Wei) -> Wei:
-    measured = terms.reward_rate * (scores.challenger_score - scores.champion_score)
-    # A top-up never uses the allowance, because a winner's measured gain is lucky on average.
-    unpaid = _price_unpaid_progress(terms, ledger, scores.challenger_score)
-    highest = min(reward + compute_max_top_up(terms), terms.max_reward)
-    return Wei(max(reward, min(measured, unpaid, highest)))
-
-
-def _price_unpaid_progress(terms: RewardTerms, ledger: Ledger, score: int) -> int:
-    return terms.reward_rate * (score - ledger.baseline_score) - ledger.rewards_paid
 
 
 def _is_capped(terms: RewardTerms, ledger: Ledger) -> bool:

@@ -20,6 +20,8 @@ STRUCTS = {
     "envelope": ("Envelope", digests.ENVELOPE_TYPE),
     "entry": ("Entry", digests.ENTRY_TYPE),
     "reveal": ("Reveal", digests.REVEAL_TYPE),
+    "offer": ("Offer", digests.OFFER_TYPE),
+    "operatorKey": ("OperatorKey", digests.OPERATOR_KEY_TYPE),
     "claim": ("Claim", digests.CLAIM_TYPE),
     "payee": ("Payee", digests.PAYEE_TYPE),
     "invitation": ("Invitation", digests.INVITATION_TYPE),

@@ -500,7 +500,7 @@ class FakeSender:
         if (won_at := self.chain.keyless_wins.get((project_id, index))) is None:
             return None
         if self.chain.head < won_at + KEY_BLOCKS:
-            raise Invalid(Reason.REVERTED, "undoWin", error="KeyDueUntil")
+            raise Invalid(Reason.REVERTED, "undoWin", error="WithheldUntil")
         del self.chain.keyless_wins[project_id, index]
         self.chain.withheld -= {
             one for one in self.chain.withheld if (one.project_id, one.index) == (project_id, index)

@@ -14,6 +14,7 @@ from services.portal.projection.metadata import build_about
 from services.portal.projection.tables import (
     ANNOUNCEMENT,
     ARCHITECTURE,
+    BASE,
     BOUND,
     DATA_FILES,
     EVALUATOR,
@@ -42,6 +43,7 @@ from zarathustra.core.reasons import Reason
 from zarathustra.formats.limits import MAX_ARCHITECTURE_BYTES, MAX_EVALUATOR_BYTES, MAX_REPORT_BYTES
 from zarathustra.formats.measures import Ceilings, Measure, describe_evaluator
 from zarathustra.formats.metadata import MAX_BYTES, parse_metadata
+from zarathustra.formats.named_file import find_named_cid
 from zarathustra.formats.open_architecture import (
     OpenArchitecture,
     parse_any_architecture,
@@ -115,6 +117,7 @@ def build_finders(artefacts: ArtefactReader, tokens: TokenReader | None) -> Mapp
         ANNOUNCEMENT: build_fetcher(MAX_ANNOUNCEMENT_BYTES, parse_announcement),
         ARCHITECTURE: build_fetcher(MAX_ARCHITECTURE_BYTES, describe_architecture),
         OPEN_TERMS: build_fetcher(MAX_ARCHITECTURE_BYTES, find_open_terms),
+        BASE: build_fetcher(MAX_ARCHITECTURE_BYTES, find_named_cid),
         EVALUATOR: build_fetcher(MAX_EVALUATOR_BYTES, find_linear_metric),
         GOAL_METRIC: build_fetcher(MAX_EVALUATOR_BYTES, find_goal_metric),
         OWN_METRIC: build_fetcher(MAX_EVALUATOR_BYTES, find_own_metric),

@@ -83,8 +83,10 @@ class DataPages:
             problem = "the website is busy" if error.reason is Reason.TOO_MANY_REQUESTS else error.message
         formulas = read_description(project).formulas
         tables = list_tables(project, preview) if preview else {}
+        async with self._database.read() as connection:
+            has_base = await queries.has_base(connection, project)
         values = {"preview": preview, "problem": problem, "formulas": formulas, "tile": TILE, "tables": tables}
-        return respond(request, await self._render("data.html", project, values), HTML)
+        return respond(request, await self._render("data.html", project, {**values, "has_base": has_base}), HTML)
 
     async def on_samples(self, request: web.Request) -> web.Response:
         """Serve the sample images as one PNG file, which the portal has encoded itself."""

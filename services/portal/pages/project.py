@@ -78,6 +78,7 @@ async def find_overview(denylist: DenylistFile, connection: AsyncConnection, ask
     return {
         "project": project,
         "form": form,
+        "has_base": await queries.has_base(connection, project),
         "problem": render_markdown(await queries.read_problem(connection, project)),
         "model": model,
         "updates": (await list_updates(connection, project, Part())).items,

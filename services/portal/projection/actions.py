@@ -118,6 +118,8 @@ def list_pending_actions(project: Project, submission: Submission, queue: QueueS
         found = [_build_action(ActionKind.EXTEND, project, text, RESUME, block=deadline)] if is_possible else []
     else:
         found = []
+    if submission.payer not in (None, submission.contributor):  # the bond is not the contributor's money
+        found = [replace(one, amount=None) for one in found]
     return [replace(one, submission_index=submission.index, claim_number=submission.claim_number) for one in found]
 
 
@@ -197,12 +199,13 @@ def list_entrant_actions(project: Project, claims: Sequence[Claim], account: str
 
     `claims` holds the claims that the account has made, or paid for, in that competition so far.
     """
-    locked, found = {claim.number: claim.locked for claim in claims}, []
+    own_bonds = {claim.number: claim.locked for claim in claims if (claim.payer or claim.author) == account}
+    found = []
     is_only_payer = claims and all(claim.author != account for claim in claims)
     for duty in list_duties(build_state(project, claims), Role.ENTRANT, parse_address(account)):
         if duty.step in ENTRANT_ACTIONS and not (is_only_payer and duty.step is Step.CLAIM):
             action = _build_duty_action(ENTRANT_ACTIONS[duty.step], project, duty, _describe_duty(duty), RESUME)
-            found.append(replace(action, claim_number=duty.number or None, amount=locked.get(duty.number)))
+            found.append(replace(action, claim_number=duty.number or None, amount=own_bonds.get(duty.number)))
     return found
 
 

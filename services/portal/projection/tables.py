@@ -198,6 +198,7 @@ METADATA: Final = "metadata"
 ANNOUNCEMENT: Final = "announcement"
 ARCHITECTURE: Final = "architecture"
 OPEN_TERMS: Final = "open_terms"  # the small part of an architecture that every list of projects reads
+BASE: Final = "base"  # the CID of the frozen tensors that an architecture names
 EVALUATOR: Final = "evaluator"
 OWN_METRIC: Final = "own_metric"  # a Python evaluator's; up to 0.6.0, portals cached it as EVALUATOR without its unit
 # The metric of a project with a goal. Up to 0.7.0, portals cached its evaluator as invalid under the two kinds above.
@@ -247,6 +248,7 @@ NAMES: Final[Mapping[str, ColumnElement[str]]] = {
     ANNOUNCEMENT: files.c.announcement_cid,
     ARCHITECTURE: projects.c.architecture_cid,
     OPEN_TERMS: projects.c.architecture_cid,
+    BASE: projects.c.architecture_cid,
     EVALUATOR: projects.c.evaluator_cid,
     GOAL_METRIC: projects.c.evaluator_cid,
     OWN_METRIC: projects.c.evaluator_cid,

@@ -8,7 +8,7 @@ let current;
 // Escape fires "cancel" at once. "close" comes later, when the next action may already have opened the dialog.
 element.addEventListener("cancel", () => current.close());
 
-// Run `action(dialog)`, and show the message that it returns, or its error.
+// Run `action(dialog)`, and show the message that it returns, or its error, with the `command` that cures it.
 export async function runInDialog(title, action) {
   const dialog = (current = new Dialog(title));
   element.showModal();
@@ -17,7 +17,7 @@ export async function runInDialog(title, action) {
     if (result === undefined) dialog.close();
     else dialog.finish("good", result);
   } catch (error) {
-    dialog.finish("bad", { text: explain(error) });
+    dialog.finish("bad", { text: explain(error), command: error?.command });
   }
 }
 

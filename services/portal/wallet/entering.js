@@ -13,6 +13,7 @@ import { fetchJson } from "./requests.js";
 import { ProjectUploads, readBytes } from "./uploads.js";
 
 const CID_PREFIX_LENGTH = 10; // about 13 bits of the hash: the portal must not learn the CID of a private model
+const CONVERTED = "entry.safetensors";
 const DOWNLOADS = "Your browser will download two files: the ticket and a copy of the entry. You need both to claim a prize yourself.";
 const UPGRADE_WARNING = "Do not upgrade this account to a smart account before the competition ends: on this market, that could void your entry.";
 const PAYERS = [["Register for free", true], ["Pay the network fee myself", false]];
@@ -96,6 +97,22 @@ async function leaveModel(session, { relayer, releaseKey }, project, entry, mode
 async function readModel(dialog, { project, model }) {
   dialog.say("Checking the file…");
   const expected = await fetchJson(`/v1/projects/${project}/parameters`);
+  try {
+    return await readValidModel(model, expected);
+  } catch (error) {
+    const [source, target] = [quoteFileName(model.name), model.name === CONVERTED ? `new-${CONVERTED}` : CONVERTED];
+    const advice = `Nothing was paid. Run this command, which converts the file or says why it cannot, and then choose ${target}:`;
+    throw Object.assign(new Error(`${error.message} ${advice}`), { command: `zarathustra submission dry-run ${project} ${source} --save ${target}` });
+  }
+}
+
+// Double quotes work in every shell, unless the name has a character that one of them expands.
+function quoteFileName(name) {
+  if (/^\w[\w.-]*$/.test(name)) return name;
+  return /^[\p{L}\p{N}][\p{L}\p{N} ()_.-]*$/u.test(name) ? `"${name}"` : "YOUR_MODEL";
+}
+
+async function readValidModel(model, expected) {
   if (model.size > expected.max_bytes) {
     throw new Error(`The file is too large: the limit is ${expected.max_bytes.toLocaleString("en")} bytes.`);
   }

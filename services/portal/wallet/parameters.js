@@ -35,11 +35,7 @@ export function validateParameters(file, expected, highest = MAX_MAGNITUDE) {
 
 // The same for the weights of an owner's module (architecture/4), which may have any finite value.
 export function validateStateDict(file, expected) {
-  try {
-    validateParameters(file, expected, MAX_FLOAT32);
-  } catch (error) {
-    throw new Error(`${error.message} To convert a checkpoint, run \`submission dry-run --save\`.`);
-  }
+  validateParameters(file, expected, MAX_FLOAT32);
 }
 
 // Throw unless `file` carries a graph of the allowed `ops`. Shapes, work and tensors are left to `submission dry-run`.
@@ -48,7 +44,7 @@ export function validateModelFile(file, ops) {
   try {
     used = JSON.parse(split(file).header.__metadata__.graph).nodes.map((node) => node.op);
   } catch {
-    throw new Error("This project takes a converted file: write one with `submission dry-run --save`.");
+    throw new Error("This project takes a converted file.");
   }
   const refused = used.filter((op) => !ops.includes(op));
   if (refused.length) throw new Error(`The project does not allow the op ${refused[0]}.`);

@@ -10,6 +10,7 @@ import { ProjectUploads, readBytes } from "./uploads.js";
 const COMMITTED = 1;
 export const EVALUATING = 3;
 export const FINAL = 4;
+const [CANCELLED, UNREVEALED] = [8, 9];
 const NEEDS_REVEAL = 1;
 const SUSPENDED = 4;
 
@@ -27,7 +28,9 @@ export async function finishSubmission(session, options, files) {
   const link = ["Follow the submission", `/projects/${options.project}/submissions/${index}`];
   for (;;) {
     const project = await session.wallet.fetchProject(options.project);
-    const { status, content: commitment } = await fetchSubmission(project, index);
+    const { status, outcome, content: commitment } = await fetchSubmission(project, index);
+    if (outcome === CANCELLED) return describeCancellation(session, project, index);
+    if (outcome === UNREVEALED) throw new Error(`Submission ${index} has ended without a reveal. Your account page shows what that cost.`);
     if (status !== COMMITTED) return { text: `Submission ${index} no longer needs a reveal.`, link };
     if (await isUnpayable(project)) return cancel(session, project, index);
     files ??= await askForFiles(session, project, commitment);
@@ -55,7 +58,14 @@ async function cancel(session, project, index) {
     text: "The project can no longer pay for this submission. Your entry stays private, and the whole bond comes back.",
     rows: { Bond: project.currency.format(project.bond) },
   });
-  return { text: `Submission ${index} is cancelled. The bond is ready to withdraw.` };
+  return describeCancellation(session, project, index);
+}
+
+function describeCancellation({ wallet }, { currency, bond }, index) {
+  return {
+    text: `Submission ${index} is cancelled, because the project can no longer pay for it. The whole bond of ${currency.format(bond)} is ready to withdraw.`,
+    link: ["Go to my account", `/accounts/${wallet.account.toLowerCase()}#holder`],
+  };
 }
 
 async function askForFiles(session, project, commitment) {

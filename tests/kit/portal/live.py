@@ -1,5 +1,6 @@
 """A portal that follows a real chain, and a fake browser wallet whose transactions the node signs."""
 
+import asyncio
 import json
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
@@ -55,6 +56,7 @@ class Wallet:
     key: EcdsaSecretKey | None = None  # for messages, which the node cannot sign
     sent: list[dict[str, Any]] = field(default_factory=list)
     added: list[dict[str, Any]] = field(default_factory=list)
+    lock: asyncio.Lock = field(default_factory=asyncio.Lock)  # hold it to keep the page's requests to the node waiting
 
     async def inject(self, tab: Page) -> None:
         """Inject the wallet into every page that the tab loads from now on."""
@@ -84,7 +86,7 @@ class Wallet:
                 return {"error": REJECTED}
             case "eth_sendTransaction":
                 self.sent += request["params"]
-        async with self.session.post(self.node_url, json={"jsonrpc": "2.0", "id": 1, **request}) as response:
+        async with self.lock, self.session.post(self.node_url, json={"jsonrpc": "2.0", "id": 1, **request}) as response:
             answer: dict[str, Any] = await response.json()
             return answer
 

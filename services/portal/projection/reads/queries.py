@@ -39,6 +39,7 @@ from services.portal.projection.metadata import merge_about
 from services.portal.projection.prizes import build_prize, describe_prize
 from services.portal.projection.tables import (
     ARCHITECTURE,
+    BASE,
     BOUND,
     CLAIM_RANKING,
     DATA_FILES,
@@ -159,6 +160,12 @@ async def read_parameters_form(connection: AsyncConnection, project_id: int) -> 
     return msgspec.json.decode(await connection.scalar(query) or b"null", type=ParametersForm | None)
 
 
+async def has_base(connection: AsyncConnection, project: Project) -> bool:
+    """Return whether a project's weights load only together with a base file of frozen tensors."""
+    query = select(files.c.document).where(files.c.kind == BASE, files.c.cid == project.terms.architecture_cid)
+    return msgspec.json.decode(await connection.scalar(query) or b"null") is not None
+
+
 async def read_evaluator_format(connection: AsyncConnection, project_id: int) -> str:
     """Return the opt-in format of a project's evaluator; empty if it needs none, or has not been fetched."""
     is_wanted = and_(files.c.kind == EVALUATOR_FORMAT, files.c.cid == projects.c.evaluator_cid)
@@ -202,27 +209,49 @@ async def list_leaders(
 ) -> Page[LeaderboardRow]:
     """List a project's scored submissions, the best first. The baseline is included, except in a competition.
 
+    A continuous project's champion comes first, because a higher score on another sample has not beaten it.
     With `has_copies=False`, only each contributor's best submission is listed, and resubmitted models are left out.
     """
-    place = part.parse(2)
-    is_counted: ColumnElement[bool] = true() if has_copies else submissions.c.is_best == true()
-    is_chosen = is_counted
-    rank = 1
-    if place:
-        score, index = place
-        # Both conditions also have a plain bound, because PostgreSQL cannot seek in an index with an OR alone.
-        is_later = and_(submissions.c.score <= score, or_(submissions.c.score < score, submissions.c.index > index))
-        is_chosen = and_(is_counted, is_later)
-        is_earlier = and_(submissions.c.score >= score, or_(submissions.c.score > score, submissions.c.index <= index))
-        query = select(func.count()).select_from(submissions).where(_is_ranked(project), is_counted, is_earlier)
-        rank += await connection.scalar(query) or 0
-    rows = await _read_leaders(connection, project, is_chosen, rank=rank, limit=part.limit + 1)
+    rows = await _rank_leaders(connection, project, part.parse(2), limit=part.limit + 1, has_copies=has_copies)
     return cut(rows, part, lambda last: f"{last.submission.challenger_score}_{last.submission.index}")
 
 
 async def list_best(connection: AsyncConnection, project: Project) -> Sequence[LeaderboardRow]:
     """Return the whole leaderboard, up to MAX_ROWS."""
-    return await _read_leaders(connection, project, true(), rank=1, limit=MAX_ROWS)
+    return await _rank_leaders(connection, project, None, limit=MAX_ROWS, has_copies=True)
+
+
+async def _rank_leaders(
+    connection: AsyncConnection, project: Project, after: tuple[int, ...] | None, *, limit: int, has_copies: bool
+) -> Sequence[LeaderboardRow]:
+    """Return a leaderboard's rows from the top, or those `after` the row with this score and index."""
+    is_counted: ColumnElement[bool] = true() if has_copies else submissions.c.is_best == true()
+    pinned: Sequence[LeaderboardRow] = ()
+    if project.competition is None:
+        pinned = await _read_leaders(
+            connection, project, submissions.c.index == project.champion_index, rank=1, limit=1
+        )
+    if pinned:
+        is_counted = and_(is_counted, ~_is_represented_by(pinned[0].submission, has_copies=has_copies))
+    rank = 1 + len(pinned)
+    if after is None:
+        return [*pinned, *await _read_leaders(connection, project, is_counted, rank=rank, limit=limit - len(pinned))]
+    score, index = after
+    if pinned and index == project.champion_index:
+        return await _read_leaders(connection, project, is_counted, rank=rank, limit=limit)
+    # Both conditions also have a plain bound, because PostgreSQL cannot seek in an index with an OR alone.
+    is_later = and_(submissions.c.score <= score, or_(submissions.c.score < score, submissions.c.index > index))
+    is_earlier = and_(submissions.c.score >= score, or_(submissions.c.score > score, submissions.c.index <= index))
+    query = select(func.count()).select_from(submissions).where(_is_ranked(project), is_counted, is_earlier)
+    rank += await connection.scalar(query) or 0
+    return await _read_leaders(connection, project, and_(is_counted, is_later), rank=rank, limit=limit)
+
+
+def _is_represented_by(champion: Submission, *, has_copies: bool) -> ColumnElement[bool]:
+    """Build the SQL condition for the rows that the champion's row replaces. The baseline always has its own."""
+    if has_copies or champion.index == 0:
+        return submissions.c.index == champion.index
+    return and_(submissions.c.contributor == champion.contributor, submissions.c.index > 0)
 
 
 async def _read_leaders(

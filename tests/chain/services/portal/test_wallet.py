@@ -5,8 +5,10 @@ from contextlib import asynccontextmanager
 from dataclasses import dataclass, replace
 from pathlib import Path
 
+import numpy as np
 import pytest
 import pytest_asyncio
+from safetensors.numpy import load, save
 
 from devnet.example import load_artefacts
 from devnet.parts.anvil import Anvil
@@ -96,6 +98,10 @@ async def scene(market: TestMarket, anvil: Anvil, tmp_path: Path) -> AsyncIterat
 async def test_better_model_is_revealed_once_and_its_reward_withdrawn(scene: Scene) -> None:
     user = scene.user
     await user.inspect("Invalid, or not revealed in time loses 0.2 ETH")
+    await user.sees("dry-run 1 model.safetensors --save entry.safetensors")
+    for frozen_size in (1, 1 << 19):  # the second is above the limit on a file's size
+        await user.submit(save({**load(MODEL), "frozen": np.zeros(frozen_size, np.float32)}))
+        await user.finish(result="zarathustra submission dry-run 1 file --save entry.safetensors")
     await user.submit(MODEL)
     await user.is_told("zarathustra submission dry-run 1")
     await user.inspect("You lose the whole bond if")
@@ -242,6 +248,23 @@ async def test_exhausted_pool_refunds_the_bond_and_accepts_no_new_one(
         await user.press("Get the bond back")
         await user.finish("Cancel the submission", result="Submission 2 is cancelled")
         assert await scene.fetch_outcome(2) == (SubmissionStatus.FINAL, Outcome.CANCELLED)
+
+
+@pytest.mark.slow
+async def test_waiting_dialog_reports_a_cancellation_by_a_keeper(
+    market: TestMarket, anvil: Anvil, tmp_path: Path
+) -> None:
+    async with open_scene(market, anvil, tmp_path, replace(TERMS, pool=TERMS.max_reward)) as scene:
+        await scene.enter_rival()
+        await scene.user.submit(MODEL)
+        await scene.user.confirm("Pay the bond")
+        await scene.user.is_told("waiting for its turn")
+        async with scene.user.wallet.lock:  # or the page might offer to cancel before the keeper does
+            await market.certify(IMPROVED)
+            await market.owner_market.advance(PROJECT, 1)
+        await scene.user.is_told(
+            "is cancelled, because the project can no longer pay for it. The whole bond of 0.2 ETH"
+        )
 
 
 @pytest.mark.slow

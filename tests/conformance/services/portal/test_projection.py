@@ -258,6 +258,7 @@ async def test_batched_fee_claims_count_only_the_operators_own_credits(database:
 
 
 async def test_paginated_lists_contain_every_entry_once(database: Database, chain: MarketChain) -> None:
+    chain.mine(*enter(1, 4, Outcome.NOT_IMPROVED, 700_001))
     await take(database, chain.records)
     async with database.read() as connection:
         project = await queries.find_project(connection, 1)
@@ -266,7 +267,7 @@ async def test_paginated_lists_contain_every_entry_once(database: Database, chai
             page = await queries.list_leaders(connection, project, Part(after, limit=1))
             found += [(row.rank, row.submission.index) for row in page.items]
             after = page.next
-    assert found == [(1, 1), (2, 0), (3, 2)]
+    assert found == [(1, 1), (2, 4), (3, 0), (4, 2)]
 
 
 async def test_rebuild_empties_the_database_so_the_next_start_reads_everything_again(

@@ -2,9 +2,11 @@
 pragma solidity ^0.8.30;
 
 import {Address} from "@openzeppelin/contracts/utils/Address.sol";
-import {ReentrancyGuardTransient} from "@openzeppelin/contracts/utils/ReentrancyGuardTransient.sol";
 import {Math} from "@openzeppelin/contracts/utils/math/Math.sol";
 
+import {MarketDesk} from "./MarketDesk.sol";
+import {MarketStorage} from "./MarketStorage.sol";
+import {OfferDesk} from "./OfferDesk.sol";
 import {ProjectDesk} from "./ProjectDesk.sol";
 import {IAdministration} from "./interfaces/IAdministration.sol";
 import {IAttestationCenter} from "./interfaces/IAttestationCenter.sol";
@@ -31,6 +33,7 @@ import {Ledger, Market, Need, ProjectEntry, ProjectRecord} from "./types/Market.
 import {
     Code,
     FeeShare,
+    Offer,
     Project,
     ProjectParams,
     Submission,
@@ -48,12 +51,14 @@ import {
 ///                  ├───────→ UNREVEALED, also by forfeit      ↓ no free or prepaid task left
 ///                  └───────→ CANCELLED: cannot open        EXPIRED
 ///
+///     offer:   COMMITTED ── offer, at any place in the queue ──→ REVEALED ── advance, at its turn ──→ EVALUATING
+///     key:     settle → AWAITING_KEY ── publishKey ──→ WITHHELD;  AWAITING_KEY ── undoWin ──→ back to the pool
 ///     project: BASELINE → OPEN → CLOSED;  OPEN | CLOSED → SUSPENDED → CLOSED;  BASELINE → CANCELLED
 ///     reward:  settle → WITHHELD ── release ──→ credited;  WITHHELD → DISPUTED ── resolve, release ──→ credited or back
 ///
 ///      Funds enter through createProject, topUp, commit, extend and dispute, and leave only through withdrawals. All
 ///      other calls move them between pools, budgets, bonds, withheld rewards, attesters' fees and credits.
-contract ModelSubmission is IModelSubmission, ReentrancyGuardTransient {
+contract ModelSubmission is IModelSubmission, MarketStorage {
     using Champions for Market;
     using Consents for Market;
     using Endings for Market;
@@ -65,6 +70,7 @@ contract ModelSubmission is IModelSubmission, ReentrancyGuardTransient {
     using Submissions for ProjectEntry;
 
     uint64 public constant ESCROW_GRACE = Projects.ESCROW_GRACE;
+    uint40 public constant KEY_BLOCKS = Champions.KEY_BLOCKS;
 
     IAdministration public immutable administration;
     address public immutable avsLogic;
@@ -72,13 +78,8 @@ contract ModelSubmission is IModelSubmission, ReentrancyGuardTransient {
     address public immutable treasury;
     address public immutable holdout;
 
-    Market private _market; // must be the first storage variable, as in ProjectDesk
     ProjectDesk private immutable _desk;
-    /// @dev The current block number if this transaction has made a commit. A transaction must not both commit and
-    ///      reveal, because an attacker could copy both from the mempool and front-run it. The flag is transient
-    ///      because a stored block number would reject honest reveals: clients simulate them in the latest block, which
-    ///      is the block of the commit.
-    uint256 private transient _committedAt;
+    OfferDesk private immutable _offerDesk;
 
     modifier onlyAvsLogic() {
         if (msg.sender != avsLogic) revert NotAvsLogic(msg.sender);
@@ -94,6 +95,7 @@ contract ModelSubmission is IModelSubmission, ReentrancyGuardTransient {
         address treasury_,
         IHoldout holdout_,
         ProjectDesk desk,
+        OfferDesk offerDesk,
         Limits memory limits_,
         InitialToken[] memory tokens
     ) {
@@ -102,7 +104,9 @@ contract ModelSubmission is IModelSubmission, ReentrancyGuardTransient {
             administration_, governance, attestationCenter_, IAvsLogic(avsLogic_), treasury_, limits_.firstProject
         );
         Wiring.validateHoldout(holdout_, administration_, treasury_);
-        Wiring.validateDesk(desk, ProjectDesk.Links(administration_, attestationCenter_, treasury_, address(holdout_)));
+        Wiring.validateDesks(
+            desk, offerDesk, MarketDesk.Links(administration_, attestationCenter_, treasury_, address(holdout_))
+        );
         ProjectRules.validateLimits(limits_, governance.unbondingBlocks());
         administration = administration_;
         avsLogic = avsLogic_;
@@ -110,6 +114,7 @@ contract ModelSubmission is IModelSubmission, ReentrancyGuardTransient {
         treasury = treasury_;
         holdout = address(holdout_);
         _desk = desk;
+        _offerDesk = offerDesk;
         _market.limits = limits_;
         _market.escrow.setToken(Tokens.COIN, limits_.coinMinFee);
         for (uint256 i = 0; i < tokens.length; ++i) {
@@ -186,13 +191,36 @@ contract ModelSubmission is IModelSubmission, ReentrancyGuardTransient {
     }
 
     /// @inheritdoc IModelSubmission
-    function reveal(uint256 projectId, uint32 index, string calldata parametersCid, bytes32 salt)
-        external
-        nonReentrant
-    {
-        (address contributor,) = _checkReveal(projectId, index, parametersCid, salt);
-        if (msg.sender != contributor && msg.sender != holdout) revert NotContributor(msg.sender);
-        _market.reveal(projectId, index, parametersCid, attestationCenter);
+    function offer(
+        uint256 projectId,
+        uint32 index,
+        string calldata parametersCid,
+        bytes32 salt,
+        uint96 price,
+        bytes32 keyHash
+    ) external {
+        (projectId, index, parametersCid, salt, price, keyHash); // forwarded as in `createProject`
+        _forwardToOfferDesk();
+    }
+
+    /// @inheritdoc IModelSubmission
+    function offerFor(
+        uint256 projectId,
+        uint32 index,
+        string calldata parametersCid,
+        bytes32 salt,
+        uint96 price,
+        bytes32 keyHash,
+        bytes calldata signature
+    ) external {
+        (projectId, index, parametersCid, salt, price, keyHash, signature);
+        _forwardToOfferDesk();
+    }
+
+    /// @inheritdoc IModelSubmission
+    function reveal(uint256 projectId, uint32 index, string calldata parametersCid, bytes32 salt) external {
+        (projectId, index, parametersCid, salt);
+        _forwardToOfferDesk();
     }
 
     /// @inheritdoc IModelSubmission
@@ -202,10 +230,9 @@ contract ModelSubmission is IModelSubmission, ReentrancyGuardTransient {
         string calldata parametersCid,
         bytes32 salt,
         bytes calldata signature
-    ) external nonReentrant {
-        (address contributor, bytes32 commitment) = _checkReveal(projectId, index, parametersCid, salt);
-        Consents.requireReveal(contributor, commitment, index, signature);
-        _market.reveal(projectId, index, parametersCid, attestationCenter);
+    ) external {
+        (projectId, index, parametersCid, salt, signature);
+        _forwardToOfferDesk();
     }
 
     /// @inheritdoc IModelSubmission
@@ -216,22 +243,6 @@ contract ModelSubmission is IModelSubmission, ReentrancyGuardTransient {
     /// @inheritdoc IModelSubmission
     function extend(uint256 projectId, uint32 index, uint8 tasks) external payable {
         _callDesk(abi.encodeCall(ProjectDesk.extend, (projectId, index, tasks)));
-    }
-
-    /// @dev Revert unless the CID and the salt match the head's commitment. The calling function must still check that
-    ///      the returned contributor authorized the reveal.
-    function _checkReveal(uint256 projectId, uint32 index, string calldata parametersCid, bytes32 salt)
-        private
-        view
-        returns (address contributor, bytes32 commitment)
-    {
-        ProjectEntry storage entry = _market.entryOf(projectId);
-        ProjectRules.validateCid(parametersCid);
-        if (_committedAt == block.number) revert RevealTooEarly();
-        entry.requireNext(index);
-        contributor = entry.submissions[index].contributor;
-        commitment = commitmentOf(projectId, contributor, parametersCid, salt);
-        if (commitment != entry.submissions[index].content) revert WrongCommitment();
     }
 
     function _enter(uint256 projectId, bytes32 commitment, address contributor) private returns (uint32 index) {
@@ -255,6 +266,18 @@ contract ModelSubmission is IModelSubmission, ReentrancyGuardTransient {
     /// @inheritdoc IModelSubmission
     function advance(uint256 projectId, uint256 maxSteps) external returns (uint256 steps) {
         return abi.decode(_callDesk(abi.encodeCall(ProjectDesk.advance, (projectId, maxSteps))), (uint256));
+    }
+
+    /// @inheritdoc IModelSubmission
+    function publishKey(uint256 projectId, uint32 index, bytes32 key) external {
+        (projectId, index, key);
+        _forwardToOfferDesk();
+    }
+
+    /// @inheritdoc IModelSubmission
+    function undoWin(uint256 projectId, uint32 index) external {
+        (projectId, index);
+        _forwardToOfferDesk();
     }
 
     /// @inheritdoc IModelSubmission
@@ -318,7 +341,8 @@ contract ModelSubmission is IModelSubmission, ReentrancyGuardTransient {
 
     /// @inheritdoc IModelSubmission
     function dispute(uint40 projectId, uint32 index, address disputer) external payable onlyAvsLogic {
-        _callDesk(abi.encodeCall(ProjectDesk.dispute, (projectId, index, disputer)));
+        (projectId, index, disputer);
+        _forwardToOfferDesk();
     }
 
     /// @inheritdoc IModelSubmission
@@ -327,7 +351,8 @@ contract ModelSubmission is IModelSubmission, ReentrancyGuardTransient {
         onlyAvsLogic
         returns (address disputer)
     {
-        return abi.decode(_callDesk(abi.encodeCall(ProjectDesk.resolve, (projectId, index, isOverturned))), (address));
+        (projectId, index, isOverturned);
+        return abi.decode(_forwardToOfferDesk(), (address));
     }
 
     /// @inheritdoc IModelSubmission
@@ -372,6 +397,11 @@ contract ModelSubmission is IModelSubmission, ReentrancyGuardTransient {
         return Address.functionDelegateCall(address(_desk), call);
     }
 
+    /// @dev Delegatecall the function of OfferDesk that has the same name and arguments as the current call.
+    function _forwardToOfferDesk() private returns (bytes memory) {
+        return Address.functionDelegateCall(address(_offerDesk), msg.data);
+    }
+
     // ---- views
 
     /// @inheritdoc IModelSubmission
@@ -391,7 +421,7 @@ contract ModelSubmission is IModelSubmission, ReentrancyGuardTransient {
 
     /// @inheritdoc IModelSubmission
     function commitmentOf(uint256 projectId, address contributor, string calldata parametersCid, bytes32 salt)
-        public
+        external
         view
         returns (bytes32)
     {
@@ -408,6 +438,11 @@ contract ModelSubmission is IModelSubmission, ReentrancyGuardTransient {
     function getSubmission(uint256 projectId, uint32 index) external view returns (Submission memory submission) {
         submission = _market.entryOf(projectId).submissions[index];
         if (submission.status == SubmissionStatus.NONE) revert UnknownSubmission(projectId, index);
+    }
+
+    /// @inheritdoc IModelSubmission
+    function getOffer(uint256 projectId, uint32 index) external view returns (Offer memory) {
+        return _market.entryOf(projectId).offers[index];
     }
 
     /// @inheritdoc IModelSubmission

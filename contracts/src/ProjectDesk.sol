@@ -1,13 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 pragma solidity ^0.8.30;
 
-import {ReentrancyGuardTransient} from "@openzeppelin/contracts/utils/ReentrancyGuardTransient.sol";
-
+import {MarketDesk} from "./MarketDesk.sol";
 import {IAdministration} from "./interfaces/IAdministration.sol";
 import {IAttestationCenter} from "./interfaces/IAttestationCenter.sol";
 import {IHoldout} from "./interfaces/IHoldout.sol";
 import {IModelSubmission} from "./interfaces/IModelSubmission.sol";
-import {Champions} from "./libraries/projects/Champions.sol";
 import {Endings} from "./libraries/projects/Endings.sol";
 import {Escrow} from "./libraries/projects/Escrow.sol";
 import {Extensions} from "./libraries/projects/Extensions.sol";
@@ -20,15 +18,9 @@ import {Tokens} from "./libraries/Tokens.sol";
 import {Guarantee, Ledger, Market, ProjectEntry, ProjectRecord, Sponsor} from "./types/Market.sol";
 import {ProjectParams, ProjectStatus} from "./types/Types.sol";
 
-/// @title Delegatecall target for ModelSubmission's rare calls: owner actions, timeouts, forfeits, extensions,
-///        guarantees, disputes and tokens.
-/// @dev A contract is limited to 24,576 bytes, and ModelSubmission needs them for its frequent calls. It runs this code
-///      on its own storage, so `_market` must be the first storage variable of both. `IModelSubmission` documents each
-///      function. Direct calls revert, except for `links`, because this contract's own storage has no tokens and no
-///      projects.
+/// @title Delegatecall target for ModelSubmission's owner actions, timeouts, forfeits, extensions, guarantees and tokens.
 // slither-disable-next-line locked-ether Direct calls revert, so this contract never receives ETH.
-contract ProjectDesk is ReentrancyGuardTransient {
-    using Champions for Market;
+contract ProjectDesk is MarketDesk {
     using Endings for Market;
     using Escrow for Ledger;
     using Gates for ProjectEntry;
@@ -36,39 +28,14 @@ contract ProjectDesk is ReentrancyGuardTransient {
     using Projects for ProjectEntry;
     using Queue for Market;
 
-    /// @dev The constructor's arguments, which ModelSubmission compares with its own.
-    struct Links {
-        IAdministration administration;
-        IAttestationCenter attestationCenter;
-        address treasury;
-        address holdout;
-    }
-
-    IAdministration private immutable _administration;
-    IAttestationCenter private immutable _attestationCenter;
-    address private immutable _treasury;
-    address private immutable _holdout;
-
-    Market private _market;
-
     modifier onlyHoldout() {
         if (msg.sender != _holdout) revert IModelSubmission.NotHoldout(msg.sender);
         _;
     }
 
-    constructor(
-        IAdministration administration,
-        IAttestationCenter attestationCenter,
-        // slither-disable-next-line missing-zero-check ModelSubmission checks it.
-        address treasury,
-        // slither-disable-next-line missing-zero-check ModelSubmission checks it.
-        address holdout
-    ) {
-        _administration = administration;
-        _attestationCenter = attestationCenter;
-        _treasury = treasury;
-        _holdout = holdout;
-    }
+    constructor(IAdministration administration, IAttestationCenter attestationCenter, address treasury, address holdout)
+        MarketDesk(administration, attestationCenter, treasury, holdout)
+    {}
 
     function createProject(ProjectParams calldata params) external payable nonReentrant returns (uint256 projectId) {
         ProjectRules.requireReward(params);
@@ -191,22 +158,8 @@ contract ProjectDesk is ReentrancyGuardTransient {
         _market.endTask(projectId, index, isUnfinished, _administration, _treasury);
     }
 
-    /// @dev ModelSubmission checks the caller before it delegates this function or `resolve`.
-    function dispute(uint40 projectId, uint32 index, address disputer) external payable nonReentrant {
-        _market.dispute(projectId, index, disputer);
-        _market.escrow.collect(Tokens.COIN, _market.limits.disputeBond);
-    }
-
-    function resolve(uint40 projectId, uint32 index, bool isOverturned) external nonReentrant returns (address) {
-        return _market.resolve(projectId, index, isOverturned);
-    }
-
     function setToken(address token, uint96 minFee) external {
         _administration.requireRole(Roles.PARAMETERS, msg.sender);
         _market.escrow.setToken(token, minFee);
-    }
-
-    function links() external view returns (Links memory) {
-        return Links(_administration, _attestationCenter, _treasury, _holdout);
     }
 }

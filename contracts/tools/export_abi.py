@@ -53,12 +53,14 @@ PRODUCT = Export(
         "Holdout",
         "HoldoutDesk",
         "ModelSubmission",
+        "OfferDesk",
         "ProjectDesk",
         "Timelock",
     ),
 )
-# Compiled on its own, because it joins deployments of every release: changes to the others must not alter its code.
+# Each on its own, because they join deployments of every release: changes to the others must not alter their code.
 GATEWAYS = Export("src", PRODUCT.target, ("Gateways",))
+OPERATOR_KEYS = Export("src", PRODUCT.target, ("OperatorKeys",))
 # Likewise, so that a later release recognizes the factory of an unfinished deployment.
 FACTORY = Export("src", PRODUCT.target, ("DeploymentFactory",))
 DEVELOPMENT = Export(
@@ -75,9 +77,9 @@ DEVELOPMENT = Export(
     ),
 )
 PROBES = Export("probes", PRODUCT.target / "probes", ("BlockProbe", "GasProbe", "MarketsProbe", "SealProbe"))
-EXPORTS = (PRODUCT, GATEWAYS, FACTORY, DEVELOPMENT, PROBES)
-# Callers of Holdout also get the errors of the desk that it delegatecalls, which the compiler leaves out of its ABI.
-DESKS = {"Holdout": "HoldoutDesk"}
+EXPORTS = (PRODUCT, GATEWAYS, OPERATOR_KEYS, FACTORY, DEVELOPMENT, PROBES)
+# Callers also get the errors of the desk that a contract delegatecalls, which the compiler leaves out of its ABI.
+DESKS = {"Holdout": "HoldoutDesk", "ModelSubmission": "OfferDesk"}
 MAX_CREATION_BYTES = 48_640  # the limit of EIP-3860, minus 16 words for constructor arguments
 MAX_DEPLOYED_BYTES = 24_576  # the contract size limit of EIP-170
 SEAL = CONTRACTS / "abi.sha256"

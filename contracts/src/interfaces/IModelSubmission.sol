@@ -2,11 +2,21 @@
 pragma solidity ^0.8.30;
 
 import {Need} from "../types/Market.sol";
-import {FeeShare, Outcome, Project, ProjectParams, Submission, Verdict, WithheldReward} from "../types/Types.sol";
+import {
+    FeeShare,
+    Offer,
+    Outcome,
+    Project,
+    ProjectParams,
+    Submission,
+    Verdict,
+    WithheldReward
+} from "../types/Types.sol";
 import {IDepositStop} from "./IDepositStop.sol";
 
 /// @title The market: manages projects and submissions, and holds their rewards, bonds and fees in escrow.
-/// @dev Each project has a queue of submissions. Its *head* is the first submission that is not final.
+/// @dev Each project has a queue of submissions. Its *head* is the first submission that is not final. A
+///      project without a gate is *sealed*: it takes offers of encrypted models, and no outcome costs more than a fee.
 interface IModelSubmission is IDepositStop {
     /// @dev Limits that are fixed at deployment.
     struct Limits {
@@ -88,11 +98,39 @@ interface IModelSubmission is IDepositStop {
         payable
         returns (uint32 index);
 
-    /// @notice Reveal the committed model and open its task, once the submission is the head. Only the contributor and
+    /// @notice Reveal a sealed model's CID, its price and the SHA-256 of its key, at any place in the queue of a sealed
+    ///         project. Contributor only. A verdict that would pay less than `price` is NOT_IMPROVED, unless rewards
+    ///         are FIXED.
+    /// @dev The head's task opens in the same call if it can, and any other with `advance`. The time to offer is
+    ///      `revealBlocks` from the commit, and at least ten blocks from `HeadWaits`. It works during a pause.
+    function offer(
+        uint256 projectId,
+        uint32 index,
+        string calldata parametersCid,
+        bytes32 salt,
+        uint96 price,
+        bytes32 keyHash
+    ) external;
+
+    /// @notice Offer on behalf of a contributor that signed `Offer(commitment, price, keyHash)`. Anyone may call.
+    /// @dev The signature has no index, so that an author can sign before the commit. It is valid for every submission
+    ///      with this commitment, so a new price needs a new salt.
+    function offerFor(
+        uint256 projectId,
+        uint32 index,
+        string calldata parametersCid,
+        bytes32 salt,
+        uint96 price,
+        bytes32 keyHash,
+        bytes calldata signature
+    ) external;
+
+    /// @notice Reveal a plain model and open its task, once the submission is the head. Only the contributor and
     ///         `holdout` may call.
     /// @dev Reverts unless the task opens in the same call, so that a model never becomes public without being
-    ///      evaluated. Also reverts if the same transaction made a commit outside a competition. The reveal period of
-    ///      `revealBlocks` starts with the `HeadWaits` event.
+    ///      evaluated. It does not open while the champion's key is missing. Also reverts if the same transaction made
+    ///      a commit outside a competition. Behind a gate, the reveal period of `revealBlocks` starts with the
+    ///      `HeadWaits` event. In a sealed project, it is the time to offer.
     function reveal(uint256 projectId, uint32 index, string calldata parametersCid, bytes32 salt) external;
 
     /// @notice Reveal on behalf of a contributor that signed `Reveal(commitment, submissionIndex)`. Anyone may call, so
@@ -128,6 +166,18 @@ interface IModelSubmission is IDepositStop {
     ///      the task's deadline. The other timeouts restart when the head's `Need` changes, and after each pause.
     /// @return steps The number of steps performed, or 0 if there was nothing to do.
     function advance(uint256 projectId, uint256 maxSteps) external returns (uint256 steps);
+
+    /// @notice Publish the key of an offer that has won, which starts the dispute period of its reward. Anyone may call.
+    /// @dev Nobody can verify a win without the keys of both models, so the previous champion's key must come first.
+    ///      A late key is accepted until the win is undone. Sending one is risky, because whoever sees the transaction
+    ///      can undo the win first and keep the key.
+    function publishKey(uint256 projectId, uint32 index, bytes32 key) external;
+
+    /// @notice Undo a win whose key has been missing for KEY_BLOCKS. Anyone may call. The reward returns to the pool,
+    ///         the previous champion is restored, and nobody is slashed.
+    /// @dev Wins are undone in their order. Those that built on an undone win can be undone at once, and a task that is
+    ///      running cannot win. Their models stay secret.
+    function undoWin(uint256 projectId, uint32 index) external;
 
     /// @notice Credit a withheld reward once it can no longer be disputed, or the resolver has not ruled in time.
     function release(uint256 projectId, uint32 index) external;
@@ -171,6 +221,7 @@ interface IModelSubmission is IDepositStop {
     function expire(uint40 projectId, uint32 index) external;
 
     /// @notice Freeze a withheld reward until the resolver rules. msg.value must be the dispute bond.
+    /// @dev Reverts while the winner's key is missing.
     function dispute(uint40 projectId, uint32 index, address disputer) external payable;
 
     /// @notice Apply the resolver's ruling on a dispute.
@@ -210,11 +261,14 @@ interface IModelSubmission is IDepositStop {
 
     function getSubmission(uint256 projectId, uint32 index) external view returns (Submission memory);
 
+    /// @notice Return a submission's offer, or all zeros if it has none.
+    function getOffer(uint256 projectId, uint32 index) external view returns (Offer memory);
+
     /// @notice Return the id of a submission's latest task, or zero if none was opened.
     function latestTaskOf(uint256 projectId, uint32 index) external view returns (bytes32);
 
-    /// @notice Return whether the submission is pending and the champion has changed since its commit. WORSE and UNREVEALED
-    ///         then cost one fee instead of the bond.
+    /// @notice Return whether the submission is pending and the champion has changed since its commit. WORSE
+    ///         and UNREVEALED then cost one fee instead of the bond, even behind a gate.
     function isOvertaken(uint256 projectId, uint32 index) external view returns (bool);
 
     /// @notice Return how many of a submission's prepaid tasks have not started.
@@ -279,6 +333,7 @@ interface IModelSubmission is IDepositStop {
     );
     event SubmissionPaidFor(uint256 indexed projectId, uint32 indexed index, address indexed payer);
     event SubmissionRevealed(uint256 indexed projectId, uint32 indexed index, string parametersCid);
+    event SubmissionOffered(uint256 indexed projectId, uint32 indexed index, uint96 price, bytes32 keyHash);
     event HeadWaits(uint256 indexed projectId, uint32 indexed index, Need need, uint256 until);
     event SubmissionReopened(uint256 indexed projectId, uint32 indexed index);
     event SubmissionExtended(uint256 indexed projectId, uint32 indexed index, uint8 tasks);
@@ -293,6 +348,9 @@ interface IModelSubmission is IDepositStop {
     );
     event ModelImproved(uint256 indexed projectId, uint32 indexed index, int64 gainLowerBound);
     event ChampionRestored(uint256 indexed projectId, uint32 indexed index);
+    event KeyAwaited(uint256 indexed projectId, uint32 indexed index, uint256 amount, uint64 until);
+    event KeyPublished(uint256 indexed projectId, uint32 indexed index, bytes32 key);
+    event WinUndone(uint256 indexed projectId, uint32 indexed index);
     event RewardWithheld(uint256 indexed projectId, uint32 indexed index, uint256 amount, uint64 until);
     event RewardDisputed(uint256 indexed projectId, uint32 indexed index, address indexed disputer, uint64 until);
     event RewardPaid(uint256 indexed projectId, uint32 indexed index, address indexed contributor, uint256 amount);
@@ -331,6 +389,10 @@ interface IModelSubmission is IDepositStop {
     error RevealTooEarly();
     error TooManyPending(uint256 maximum);
     error TooManyPendingOfAccount(uint256 maximum);
+    error NotSealed(uint256 projectId);
+    error NoKeyAwaited(uint256 projectId, uint32 index);
+    error KeyMissing(uint32 index);
+    error WrongKey();
     error NothingWithheld(uint256 projectId, uint32 index);
     error WithheldUntil(uint64 until);
     error DisputeTooLate(uint64 until);

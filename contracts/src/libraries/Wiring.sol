@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 pragma solidity ^0.8.30;
 
-import {ProjectDesk} from "../ProjectDesk.sol";
+import {MarketDesk} from "../MarketDesk.sol";
 import {IAdministration} from "../interfaces/IAdministration.sol";
 import {IAttestationCenter} from "../interfaces/IAttestationCenter.sol";
 import {IAvsGovernance} from "../interfaces/IAvsGovernance.sol";
@@ -59,11 +59,19 @@ library Wiring {
         _compare(where, "treasury", holdout.treasury(), treasury);
     }
 
-    /// @dev Like `validate`, for the market's ProjectDesk. Clients must also check its code, as that of the market.
-    function validateDesk(ProjectDesk desk, ProjectDesk.Links memory expected) internal view {
+    /// @dev Like `validate`, for the market's desks. Clients must also check their code, as that of the market.
+    function validateDesks(MarketDesk projectDesk, MarketDesk offerDesk, MarketDesk.Links memory expected)
+        internal
+        view
+    {
+        _validateDesk("projectDesk", projectDesk, expected);
+        _validateDesk("offerDesk", offerDesk, expected);
+    }
+
+    function _validateDesk(string memory name, MarketDesk desk, MarketDesk.Links memory expected) private view {
         address where = address(desk);
-        _requireCode("projectDesk", where);
-        ProjectDesk.Links memory found = desk.links();
+        _requireCode(name, where);
+        MarketDesk.Links memory found = desk.links();
         _compare(where, "administration", address(found.administration), address(expected.administration));
         _compare(where, "attestationCenter", address(found.attestationCenter), address(expected.attestationCenter));
         _compare(where, "treasury", found.treasury, expected.treasury);

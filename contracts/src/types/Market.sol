@@ -2,7 +2,7 @@
 pragma solidity ^0.8.30;
 
 import {IModelSubmission} from "../interfaces/IModelSubmission.sol";
-import {ProjectStatus, RewardRule, Submission, WithheldReward} from "./Types.sol";
+import {Offer, ProjectStatus, RewardRule, Submission, WithheldReward} from "./Types.sol";
 
 // Storage layout of ModelSubmission. New storage words dominate a transaction's gas, so fields are packed tightly.
 
@@ -12,7 +12,7 @@ struct Market {
     uint256 projectCount;
     Ledger escrow;
     mapping(uint256 projectId => ProjectEntry) entries;
-    mapping(bytes32 digest => bool) usedSignatures; // Entry digests only: a Reveal cannot be replayed
+    mapping(bytes32 digest => bool) usedSignatures; // Entry digests only: a Reveal or an Offer moves no funds
     mapping(address account => uint256) nonces; // of signed withdrawals
 }
 
@@ -81,9 +81,11 @@ struct ProjectEntry {
     uint40 originalUntil; // `openUntil` as published, once an early close has overwritten it; otherwise zero
     uint32 overtakenBelow; // submissions with a lower index were committed before the champion last changed
     uint40 metadataChangedAt; // a block number
+    uint32 undoneBelow; // tasks with a lower `k` were opened before a win was last undone
     mapping(uint32 index => Extension) extensions;
     Guarantee guarantee;
     mapping(uint32 index => uint8) missedTasks; // counted only under a guarantee
+    mapping(uint32 index => Offer) offers;
 }
 
 /// The terms of a version 2 competition, which Holdout sets. `idleBlocks` is zero in all other projects.

@@ -307,6 +307,22 @@ struct Submission {
     bytes32 content;
 }
 
+/// The terms on which a sealed model is sold, or all zeros for a plain model. A reward below `price` is a miss, unless
+/// rewards are FIXED. `offeredAt` is a block number. `key` decrypts the model, and is zero until it has been published
+/// after a win. `keyHash` is its SHA-256.
+struct Offer {
+    uint96 price;
+    uint64 offeredAt;
+    bytes32 keyHash;
+    bytes32 key;
+}
+
+/// An operator's X25519 public key and the block of its publication, which is zero if there is none.
+struct PublishedKey {
+    bytes32 key;
+    uint64 publishedAt;
+}
+
 /// An operator's external (restaked) stake as of the last `readBacking`. `votes` is its current voting power. `rising`
 /// is a higher amount that takes effect if a read at or after block `countsFrom` confirms it, or 0 if there is none.
 struct Backing {
@@ -320,10 +336,12 @@ struct Backing {
 enum RewardStatus {
     NONE,
     WITHHELD,
-    DISPUTED
+    DISPUTED,
+    AWAITING_KEY
 }
 
-/// The reward of an IMPROVED submission while its verdict can be disputed. It can be released from block `until` on.
+/// The reward of an IMPROVED submission while its key is missing or its verdict can be disputed. From block `until` on,
+/// a win that is AWAITING_KEY can be undone, and any other reward can be released.
 struct WithheldReward {
     RewardStatus status;
     uint96 reward;

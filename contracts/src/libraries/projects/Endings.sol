@@ -10,6 +10,7 @@ import {Escrow} from "./Escrow.sol";
 import {Extensions} from "./Extensions.sol";
 import {Gates} from "./Gates.sol";
 import {Guarantees} from "./Guarantees.sol";
+import {Offers} from "./Offers.sol";
 import {Outcomes} from "./Outcomes.sol";
 import {Projects} from "./Projects.sol";
 import {Rewards} from "./Rewards.sol";
@@ -21,6 +22,7 @@ library Endings {
     using Escrow for Ledger;
     using Gates for ProjectEntry;
     using Guarantees for ProjectEntry;
+    using Offers for ProjectEntry;
     using Projects for Market;
     using Projects for ProjectEntry;
     using Submissions for ProjectEntry;
@@ -33,9 +35,9 @@ library Endings {
         if (index == Submissions.BASELINE) return _cancel(self, projectId);
         if (entry.isCheck(index)) return;
         BondShares memory shares = Rewards.splitBond(outcome, bond, fee, false);
-        // Not revealing costs only a fee when there can be an honest reason: a gate may name data that nobody has, and
-        // an overtaken model may no longer be able to win.
-        if (outcome == Outcome.UNREVEALED && (entry.data[index] != 0 || entry.isOvertaken(index))) {
+        // Behind a gate, not revealing costs only a fee when there can be an honest reason: the gate may name data that
+        // nobody has, and an overtaken model may no longer be able to win.
+        if (outcome == Outcome.UNREVEALED && (entry.isSealed() || entry.data[index] != 0 || entry.isOvertaken(index))) {
             shares = BondShares(bond - fee, fee, false);
         }
         _returnBond(self, projectId, index, shares, treasury);
@@ -48,6 +50,9 @@ library Endings {
         ProjectRecord storage project = entry.project;
         entry.requireRunning(projectId, index);
         Outcome outcome = _outcomeOf(entry, projectId, index, verdict.evaluation);
+        uint96 reward = outcome == Outcome.IMPROVED ? Rewards.rewardOf(entry, verdict.evaluation) : 0;
+        bool isDeclined = outcome == Outcome.IMPROVED && entry.isBelowPrice(index, reward);
+        if (isDeclined) outcome = Outcome.NOT_IMPROVED;
 
         // Release the reservation first, because the payments below come from the free pool and budget.
         entry.unreserve(index);
@@ -65,9 +70,9 @@ library Endings {
         }
         // A checked evaluator works, so the model is at fault. An owner could otherwise cancel with a claim of its own.
         if (outcome == Outcome.EVALUATOR_FAILED && entry.isCovered(index)) outcome = Outcome.INVALID;
-        if (outcome == Outcome.IMPROVED) self.promote(projectId, index, verdict.evaluation);
+        if (outcome == Outcome.IMPROVED) self.promote(projectId, index, reward, verdict.evaluation);
         else if (outcome == Outcome.EVALUATOR_FAILED) entry.suspend(projectId);
-        _returnBond(self, projectId, index, _payFee(self, entry, index, outcome), treasury);
+        _returnBond(self, projectId, index, _payFee(self, entry, index, outcome, isDeclined), treasury);
     }
 
     /// @notice End the head's task without a verdict. The submission gets its free tasks and then any prepaid ones, so
@@ -109,8 +114,8 @@ library Endings {
         return isSecond && entry.wait.pausedUntil == administration.pausedUntil();
     }
 
-    /// @dev Return whether the second task is running and a pause began during the first, which lasted from the reveal
-    ///      to `headSince`. The submission then gets a third task, for which this excuse no longer applies.
+    /// @dev Return whether the second task is running and a pause began between the reveal or offer and the end of the
+    ///      first, at `headSince`. The submission then gets a third task, for which this excuse no longer applies.
     function _wasFirstPaused(ProjectEntry storage entry, uint32 index, IAdministration administration)
         private
         view
@@ -151,11 +156,11 @@ library Endings {
         if (entry.project.status == ProjectStatus.SUSPENDED) return Outcome.EVALUATOR_FAILED;
         Outcome outcome =
             Outcomes.ofChallenger(evaluation, entry.requiredGain(projectId, index), entry.project.worseTolerance);
+        if (outcome != Outcome.IMPROVED) return outcome;
+        // Its champion's win was undone while the task ran. Without that model, nobody could verify this verdict.
+        if (entry.submissions[index].k < entry.undoneBelow) return Outcome.NOT_IMPROVED;
         // Crowning a model for nothing would let a contributor pile up rare failures in the champion.
-        if (outcome == Outcome.IMPROVED && Rewards.isPaidFor(entry.project, evaluation.challengerScore)) {
-            return Outcome.NOT_IMPROVED;
-        }
-        return outcome;
+        return Rewards.isPaidFor(entry.project, evaluation.challengerScore) ? Outcome.NOT_IMPROVED : outcome;
     }
 
     function _emitSettled(uint256 projectId, uint32 index, Outcome outcome, Evaluation calldata evaluation) private {
@@ -187,17 +192,25 @@ library Endings {
     }
 
     /// @dev Decide whether the budget or the bond pays an evaluated submission's fee, and return the split of the bond.
-    function _payFee(Market storage self, ProjectEntry storage entry, uint32 index, Outcome outcome)
+    /// @param isDeclined The model would have won without its price.
+    function _payFee(Market storage self, ProjectEntry storage entry, uint32 index, Outcome outcome, bool isDeclined)
         private
         returns (BondShares memory shares)
     {
         ProjectRecord storage project = entry.project;
-        // The model may well have beaten the champion at the time of its commit, so it pays only the fee.
-        if (outcome == Outcome.WORSE && entry.isOvertaken(index)) {
-            return BondShares(project.bond - project.fee, 0, false);
-        }
+        // If the owner paid for a declined win, a contributor could wait for its luckiest seed for free.
+        if (isDeclined || _isExcused(entry, index, outcome)) return BondShares(project.bond - project.fee, 0, false);
         shares = Rewards.splitBond(outcome, project.bond, project.fee, entry.paysMisses(self.limits));
         if (shares.ownerPays) project.budgetFree -= project.fee;
+    }
+
+    /// @dev Return whether a verdict that would cost the bond costs only the fee.
+    function _isExcused(ProjectEntry storage entry, uint32 index, Outcome outcome) private view returns (bool) {
+        if (outcome != Outcome.WORSE && outcome != Outcome.INVALID) return false;
+        // An attacker can withhold its file for one fee, so a higher cost would punish only honest contributors.
+        if (entry.isSealed()) return true;
+        // The model may well have beaten the champion at the time of its commit.
+        return outcome == Outcome.WORSE && entry.isOvertaken(index);
     }
 
     function _returnBond(

@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 pragma solidity ^0.8.30;
 
+import {Math} from "@openzeppelin/contracts/utils/math/Math.sol";
+
 import {IAttestationCenter} from "../../interfaces/IAttestationCenter.sol";
 import {IModelSubmission} from "../../interfaces/IModelSubmission.sol";
 import {Market, Need, ProjectEntry, Wait} from "../../types/Market.sol";
@@ -9,20 +11,26 @@ import {Endings} from "./Endings.sol";
 import {Extensions} from "./Extensions.sol";
 import {Gates} from "./Gates.sol";
 import {Guarantees} from "./Guarantees.sol";
+import {Offers} from "./Offers.sol";
 import {Projects} from "./Projects.sol";
 import {Submissions} from "./Submissions.sol";
 
 /// @title Processes the head of a project's queue: reveals it and opens its task, runs its timeouts, or drops it.
-/// @dev A reveal makes a model public, so it succeeds only if the same call opens the model's task.
+/// @dev A reveal makes a model public, so it succeeds only if the same call opens the model's task. An offer keeps the
+///      model secret, so it can wait at any place in the queue.
 library Queue {
     using Endings for Market;
     using Gates for ProjectEntry;
+    using Offers for ProjectEntry;
     using Projects for Market;
     using Submissions for ProjectEntry;
 
     /// The grace period before a new head's reveal period can be started. Most heads are revealed within it, which
     /// saves the transaction that would start the period.
     uint256 internal constant UNHURRIED_BLOCKS = 10;
+    /// The shortest reveal period of a sealed project's head. A plain model cannot be revealed before its turn, which
+    /// may come after the time to offer is over.
+    uint256 internal constant MIN_TURN_BLOCKS = 10;
 
     /// @notice Reveal the head's model and open its task. Reverts if the task cannot open.
     function reveal(
@@ -33,10 +41,18 @@ library Queue {
         IAttestationCenter center
     ) internal {
         ProjectEntry storage entry = self.entries[projectId];
-        entry.show(index, parametersCid);
-        emit IModelSubmission.SubmissionRevealed(projectId, index, parametersCid);
-        bool isLive = _canServe(entry, index) && entry.hasData(projectId, index);
+        entry.show(projectId, index, parametersCid);
+        bool isLive = _canServe(entry, index) && !_isChampionSecret(entry) && entry.hasData(projectId, index);
         if (!isLive || !_tryOpen(entry, projectId, index, center)) revert IModelSubmission.OpeningFailed();
+    }
+
+    /// @notice Open the task of a new offer if it is the head and the task can open. Otherwise it waits for `step`.
+    function openOffer(ProjectEntry storage entry, uint256 projectId, uint32 index, IAttestationCenter center)
+        internal
+    {
+        if (index != entry.project.head) return;
+        if (_canServe(entry, index) && _tryOpen(entry, projectId, index, center)) return;
+        entry.wait.need = Need.NOTHING; // ends its reveal period
     }
 
     /// @notice End an overtaken head at its contributor's request, with the same result as a reveal timeout.
@@ -71,6 +87,8 @@ library Queue {
             if (entry.submissions[head].opening > 1) entry.wait.pausedUntil = pausedUntil;
             return true;
         }
+        // It may be a plain model, which cannot be revealed now. `publishKey` or `undoWin` ends this wait.
+        if (status == SubmissionStatus.COMMITTED && _isChampionSecret(entry)) return false;
         Need need = Need.OPERATORS;
         if (status == SubmissionStatus.COMMITTED && center.canOpen()) {
             need = entry.hasData(projectId, head) ? Need.REVEAL : Need.DATA;
@@ -80,6 +98,12 @@ library Queue {
 
     function _canServe(ProjectEntry storage entry, uint32 head) private view returns (bool) {
         return entry.project.status != ProjectStatus.SUSPENDED && entry.canPay(head);
+    }
+
+    /// @dev Return whether the champion's win may still be undone. That would void any win against it, which a public
+    ///      model must not risk.
+    function _isChampionSecret(ProjectEntry storage entry) private view returns (bool) {
+        return entry.isSecret(entry.project.championIndex);
     }
 
     /// @dev Open the head's next task. Return false if AttestationCenter rejects it (too few operators, or a pause).
@@ -121,7 +145,7 @@ library Queue {
         ProjectEntry storage entry = self.entries[projectId];
         bool isRevealDue = wait.need == Need.REVEAL;
         if (!_isSame(entry.wait, wait)) {
-            if (isRevealDue && block.number <= entry.headSince() + UNHURRIED_BLOCKS) return false;
+            if (isRevealDue && block.number <= _graceEndOf(entry, wait.index)) return false;
             entry.wait = wait;
             emit IModelSubmission.HeadWaits(projectId, wait.index, wait.need, _endOf(self, entry, wait));
             return true;
@@ -138,9 +162,24 @@ library Queue {
     /// @dev Return the last block before the wait times out.
     function _endOf(Market storage self, ProjectEntry storage entry, Wait memory wait) private view returns (uint256) {
         if (wait.need == Need.DATA) return entry.gate.until;
-        if (wait.need == Need.REVEAL) return wait.since + entry.project.revealBlocks;
+        if (wait.need == Need.REVEAL) {
+            if (!entry.isSealed()) return wait.since + entry.project.revealBlocks;
+            return Math.max(_offerEndOf(entry, wait.index), wait.since + MIN_TURN_BLOCKS);
+        }
         bool isCovered = Guarantees.isCovered(entry, wait.index);
         return wait.since + (isCovered ? entry.guarantee.idleBlocks : self.limits.openTimeout);
+    }
+
+    /// @dev Return the last block before the head's reveal period can be started.
+    function _graceEndOf(ProjectEntry storage entry, uint32 head) private view returns (uint256) {
+        uint256 end = entry.headSince() + UNHURRIED_BLOCKS;
+        return entry.isSealed() ? Math.min(end, _offerEndOf(entry, head)) : end;
+    }
+
+    /// @dev Return the last block of the time to offer. It runs from the commit, so that absent contributors time out
+    ///      together.
+    function _offerEndOf(ProjectEntry storage entry, uint32 index) private view returns (uint256) {
+        return uint256(entry.submissions[index].since) + entry.project.revealBlocks;
     }
 
     function _isSame(Wait storage last, Wait memory wait) private view returns (bool) {

@@ -7,7 +7,6 @@ import {SafeCast} from "@openzeppelin/contracts/utils/math/SafeCast.sol";
 import {BondShares, FeeParts, ProjectEntry, ProjectRecord} from "../../types/Market.sol";
 import {Evaluation, FeeShare, Outcome, RewardRule, Verdict} from "../../types/Types.sol";
 import {Guarantees} from "./Guarantees.sol";
-import {Submissions} from "./Submissions.sol";
 
 /// @title Computes rewards and the splits of fees and bonds. All divisions round down.
 library Rewards {
@@ -77,9 +76,10 @@ library Rewards {
         return BondShares(bond, 0, false); // EXPIRED, CANCELLED
     }
 
-    /// @dev A win against the baseline needs no cap, because both models ran on the same data.
+    /// @dev A win against the baseline needs no cap, because both models ran on the same data. Every win pays
+    ///      something, so nothing has been paid only while the baseline is the champion.
     function _isCapped(ProjectRecord storage project) private view returns (bool) {
-        return project.rewardRule == RewardRule.CAPPED && project.championIndex != Submissions.BASELINE;
+        return project.rewardRule == RewardRule.CAPPED && project.rewardsPaid != 0;
     }
 
     /// @dev Return the price of the progress from the baseline to `score`, plus the allowance, less all rewards so far.

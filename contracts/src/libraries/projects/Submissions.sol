@@ -54,11 +54,12 @@ library Submissions {
     }
 
     /// @notice Mark a submission as revealed, and replace its commitment with the hash of the model's CID.
-    function show(ProjectEntry storage self, uint32 index, string calldata parametersCid) internal {
+    function show(ProjectEntry storage self, uint256 projectId, uint32 index, string calldata parametersCid) internal {
         Submission storage submission = self.submissions[index];
         submission.status = SubmissionStatus.REVEALED;
         submission.since = uint40(block.number);
         submission.content = Digests.cidHash(parametersCid);
+        emit IModelSubmission.SubmissionRevealed(projectId, index, parametersCid);
     }
 
     /// @notice Mark the head as EVALUATING, and reserve its fee and, for a challenger, the maximum reward.
@@ -138,11 +139,15 @@ library Submissions {
         }
     }
 
-    /// @notice Revert unless the submission is unrevealed and at the head of the queue.
-    function requireNext(ProjectEntry storage self, uint32 index) internal view {
+    function requireUnrevealed(ProjectEntry storage self, uint32 index) internal view {
         if (self.submissions[index].status != SubmissionStatus.COMMITTED) {
             revert IModelSubmission.SubmissionNotCommitted(index);
         }
+    }
+
+    /// @notice Revert unless the submission is unrevealed and at the head of the queue.
+    function requireNext(ProjectEntry storage self, uint32 index) internal view {
+        requireUnrevealed(self, index);
         if (index != self.project.head) revert IModelSubmission.SubmissionNotNext(self.project.head);
     }
 

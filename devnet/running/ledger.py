@@ -5,7 +5,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 
 from devnet.token import USDC_CONTRACT, load_token_abi
-from zarathustra.chain.abi import CONTRACTS, DEPLOYMENT_FACTORY, GATEWAYS, load_abi
+from zarathustra.chain.abi import CONTRACTS, DEPLOYMENT_FACTORY, GATEWAYS, OPERATOR_KEYS, load_abi
 from zarathustra.chain.events.scan import ChainScanner
 from zarathustra.chain.nodes.quantities import format_quantity, parse_data, parse_quantity
 from zarathustra.chain.nodes.rpc import Call, Rpc
@@ -55,7 +55,7 @@ async def fetch_gas(rpc: Rpc, deployment: Deployment) -> list[GasUse]:
 
 
 def _map_selectors_to_names() -> Mapping[bytes, str]:
-    released = map(load_abi, (DEPLOYMENT_FACTORY, *CONTRACTS, GATEWAYS))
+    released = map(load_abi, (DEPLOYMENT_FACTORY, *CONTRACTS, GATEWAYS, OPERATOR_KEYS))
     return {
         entry.selector: f"{contract.name}.{name}"
         for contract in (load_token_abi(USDC_CONTRACT), load_token_abi(), *released)

@@ -21,6 +21,7 @@ DEPLOYMENT: Final = Deployment(
     avs_logic=Address(b"\x03" * 20),
     model_submission=Address(b"\x04" * 20),
     deployed_at=BlockNumber(0),
+    operator_keys=Address(b"\x06" * 20),
 )
 DOMAIN: Final = Domain(DEPLOYMENT.chain_id, DEPLOYMENT.attestation_center)
 

@@ -49,8 +49,12 @@ def _plan_steps(release: Release, deployer: Address, nonce: int, parameters: Dep
     early = {FIRST: list_first_arguments, SECOND: list_second_arguments, THIRD: list_third_arguments}
     if release in early:
         arguments = early[release](addresses, parameters)
-    else:  # later releases only append constructor arguments
-        newest = build_arguments({abi.HOLDOUT_DESK: ZERO_ADDRESS, **addresses}, parameters)
+    else:  # apart from OfferDesk, later releases only append constructor arguments
+        newest = build_arguments(
+            {abi.HOLDOUT_DESK: ZERO_ADDRESS, abi.OFFER_DESK: ZERO_ADDRESS, **addresses}, parameters
+        )
+        *wiring, _offer_desk, limits, tokens = newest[abi.MODEL_SUBMISSION]
+        newest[abi.MODEL_SUBMISSION] = (*wiring, limits, tokens)
         arguments = {name: newest[name][: len(release.load_abi(name).constructor_inputs)] for name in order}
     return tuple(Step(name, nonce + step, addresses[name], arguments[name]) for step, name in enumerate(order))
 

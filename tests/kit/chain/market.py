@@ -24,6 +24,7 @@ from zarathustra.chain.deployments.deployment import DeploymentRecord
 from zarathustra.chain.deployments.releases import FIRST, Release
 from zarathustra.chain.market import MarketReader
 from zarathustra.chain.nodes.rpc import Rpc
+from zarathustra.chain.operator_keys import OperatorKeysContract, OperatorKeysReader, get_key_domain
 from zarathustra.chain.operator_sender import ChainTaskSender
 from zarathustra.chain.port import Deployment, Receipt
 from zarathustra.chain.reader import ChainTaskReader
@@ -42,6 +43,7 @@ from zarathustra.core.digests import (
 from zarathustra.core.messages import CertificateIssued, EvaluationProposed
 from zarathustra.core.outcomes import Code
 from zarathustra.core.project import ProjectParams
+from zarathustra.core.sealing import Seller
 from zarathustra.core.task import Operator, Task, effective_attempt, performer_of
 from zarathustra.core.types import (
     Address,
@@ -57,10 +59,12 @@ from zarathustra.core.types import (
     Wei,
 )
 from zarathustra.core.vote import Vote
+from zarathustra.formats.sealed_model import derive_model_key, derive_operator_key, hash_key, seal_model
 from zarathustra.sdk.operators.transactions import consent_to_owner
 from zarathustra.signing.backends import load_backend
 from zarathustra.signing.ecdsa import sign_digest
 from zarathustra.signing.keys import BlsSecretKey, EcdsaSecretKey
+from zarathustra.signing.operator_key import sign_operator_key
 from zarathustra.store.memory import MemoryStore
 
 ETHER = 10**18
@@ -116,6 +120,16 @@ def make_params(*, pool: int = ETHER, architecture_cid: str = "bafkarchitecture"
 
 
 @dataclass(frozen=True)
+class Sealed:
+    """A sealed model that the test's contributor has offered."""
+
+    index: SubmissionIndex
+    cid: Cid
+    key: bytes
+    file: bytes
+
+
+@dataclass(frozen=True)
 class TestMarket:
     """A full deployment of the contracts, with a transaction sender for each role."""
 
@@ -161,12 +175,27 @@ class TestMarket:
     def tasks(self) -> ChainTaskReader:
         return ChainTaskReader(self.rpc, self.deployment)
 
-    async def register_operators(self, *, is_sealed: bool = True) -> None:
-        """Register OPERATOR_KEYS so that each key's index is its slot, and seal the operator set."""
+    @property
+    def operator_keys(self) -> OperatorKeysReader:
+        return OperatorKeysReader(self.rpc, self.deployment)
+
+    async def register_operators(self, *, is_sealed: bool = True, publishes_keys: bool = True) -> None:
+        """Register OPERATOR_KEYS so that each key's index is its slot, and seal the operator set.
+
+        If the deployment has OperatorKeys, their keys for sealed models are published too.
+        """
         for keys in OPERATOR_KEYS:
             await self.governance.register_operator(self._build_registration(keys), value=STAKE)
+        if publishes_keys and self.deployment.operator_keys:
+            await self.publish_operator_keys()
         if is_sealed:
             await self.governance.seal_operator_set()
+
+    async def publish_operator_keys(self, operators: Sequence[OperatorKeys] = OPERATOR_KEYS) -> None:
+        for keys in operators:
+            public = derive_operator_key(keys.ecdsa.reveal()).public
+            signed = sign_operator_key(keys.ecdsa, get_key_domain(self.deployment), public)
+            await OperatorKeysContract(self.owner, self.deployment).publish(signed)
 
     async def offer_token(self, faucet: Sender, *, name: str = PLAIN) -> DevelopmentToken:
         """Deploy a token from `contracts/devtokens` and allow projects to pay in it. `faucet` gets the whole supply."""
@@ -204,6 +233,27 @@ class TestMarket:
         index = await market.commit(project_id, self.build_commitment(project_id, parameters_cid), value=BOND)
         await market.reveal(project_id, index, Cid(parameters_cid), SALT)
         return index
+
+    async def commit_and_offer(self, project_id: ProjectId, model: bytes, *, price: int = 0) -> Sealed:
+        """Seal a model for the current recipients, add its file to `artefacts`, and offer it."""
+        seller = Seller(self.deployment.get_market(project_id).address, project_id, self.contributor.address)
+        key = derive_model_key(DEV_KEYS[CONTRIBUTOR], self.deployment.chain_id, seller, model)
+        file = seal_model(model, key, seller, (await self.operator_keys.fetch_roster()).recipients)
+        cid, market = await self.artefacts.add(file), self.contributor_market
+        bond = (await self.reader.fetch_stored_project(project_id)).bond
+        index = await market.commit(project_id, self.build_commitment(project_id, cid), value=bond)
+        await market.offer(project_id, index, cid, SALT, price=Wei(price), key_hash=hash_key(key))
+        return Sealed(index, cid, key, file)
+
+    async def win_sealed(
+        self, project_id: ProjectId, model: bytes, verdict: "Verdict | None" = None, *, publishes_key: bool = True
+    ) -> Sealed:
+        """Offer a model in a project with an empty queue, certify a win, and publish its key."""
+        sealed = await self.commit_and_offer(project_id, model)
+        await self.certify(verdict or IMPROVED)
+        if publishes_key:
+            assert await self.contributor_market.publish_key(project_id, sealed.index, sealed.key)
+        return sealed
 
     async def open_task(self) -> Task:
         """Return the one open task, and mine up to its seed block if needed."""

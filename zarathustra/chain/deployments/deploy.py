@@ -48,6 +48,7 @@ ORDER: Final = (
     abi.HOLDOUT_DESK,
     abi.HOLDOUT,
     abi.PROJECT_DESK,
+    abi.OFFER_DESK,
     abi.MODEL_SUBMISSION,  # last, because its constructor checks the links between the others
 )
 
@@ -105,7 +106,9 @@ async def fetch_progress(
     def plan(factory: Address) -> tuple[Step, ...]:
         planned = plan_deployment(factory, FIRST_NONCE, parameters)
         nonce, governance = FIRST_NONCE + len(planned.steps), planned.addresses[abi.GOVERNANCE]
-        return (*planned.steps, Step(abi.GATEWAYS, nonce, compute_contract_address(factory, nonce), (governance,)))
+        gateways = Step(abi.GATEWAYS, nonce, compute_contract_address(factory, nonce), (governance,))
+        operator_keys = Step(abi.OPERATOR_KEYS, nonce + 1, compute_contract_address(factory, nonce + 1), ())
+        return (*planned.steps, gateways, operator_keys)
 
     *earlier, new = await fetch_attempts(rpc, deployer, plan)
     for progress in earlier:
@@ -141,8 +144,9 @@ async def _fetch_new_record(
     rpc: Rpc, finished: Progress, deployer: Address, parameters: DeploymentParameters, chain_id: int
 ) -> DeploymentRecord:
     contracts = await fetch_contracts(rpc, finished.addresses)
-    gateways, block = contracts.pop(abi.GATEWAYS), await fetch_first_block(rpc, finished)
-    record = DeploymentRecord(chain_id, deployer, block, contracts, parameters, gateways=gateways)
+    gateways, keys = contracts.pop(abi.GATEWAYS), contracts.pop(abi.OPERATOR_KEYS)
+    block = await fetch_first_block(rpc, finished)
+    record = DeploymentRecord(chain_id, deployer, block, contracts, parameters, gateways=gateways, operator_keys=keys)
     await validate_new_deployment(rpc, record)
     return record
 
@@ -160,6 +164,23 @@ async def add_gateways(
     return replace(record, gateways=deployed[abi.GATEWAYS])
 
 
+async def add_operator_keys(sender: Sender, rpc: Rpc, record: DeploymentRecord) -> DeploymentRecord:
+    """Deploy the OperatorKeys contract for a deployment that lacks it, and return the updated deployment record.
+
+    Any account may do this, and it is safe to repeat.
+    """
+    if record.operator_keys is not None:
+        return record
+    finished = await find_or_create(sender, rpc, plan_one(abi.OPERATOR_KEYS))
+    deployed = await insist(lambda: fetch_contracts(rpc, finished.addresses))
+    return replace(record, operator_keys=deployed[abi.OPERATOR_KEYS])
+
+
+def validate_takes_markets(record: DeploymentRecord) -> None:
+    """Raise Invalid(EARLIER_CONTRACTS) if a deployment cannot get a further market."""
+    encode_call(record.get_contract(abi.ATTESTATION_CENTER).abi, "admitMarket", FIRST_MARKET, ZERO_ADDRESS)
+
+
 async def deploy_market(
     sender: Sender, rpc: Rpc, record: DeploymentRecord, number: int, *, tokens: Iterable[Address] = ()
 ) -> DeploymentRecord:
@@ -171,9 +192,11 @@ async def deploy_market(
     Invalid(BAD_SETTING | REVERTED | WRONG_DEPLOYMENT) for the same causes as `deploy`, and Invalid(EARLIER_CONTRACTS)
     if the deployment does not support several markets.
 
-    ETH and `tokens` keep the minimum fees and prize caps that they have in the newest market so far.
+    ETH and `tokens` keep the minimum fees and prize caps that they have in the newest market so far. OperatorKeys is
+    deployed too, if it is missing.
     """
-    encode_call(record.get_contract(abi.ATTESTATION_CENTER).abi, "admitMarket", number, ZERO_ADDRESS)
+    validate_takes_markets(record)
+    record = await add_operator_keys(sender, rpc, record)
     finished = await find_or_create(sender, rpc, await fetch_market_plan(rpc, record, number, tokens))
     contracts = await insist(lambda: fetch_contracts(rpc, finished.addresses))
     market = MarketRecord(number, await insist(lambda: fetch_first_block(rpc, finished)), contracts)
@@ -218,6 +241,7 @@ def build_arguments(
     """Return each contract's constructor arguments, in the order of its Solidity signature."""
     timelock = parameters.admin if isinstance(parameters.admin, TimelockParameters) else None
     admin = parameters.admin if timelock is None else addresses[abi.TIMELOCK]
+    desk = addresses[abi.ADMINISTRATION], addresses[abi.ATTESTATION_CENTER], parameters.treasury, addresses[abi.HOLDOUT]
     return {
         abi.TIMELOCK: () if timelock is None else (timelock.delay_s, timelock.proposers, timelock.executors),
         abi.ADMINISTRATION: (
@@ -269,12 +293,8 @@ def build_arguments(
             ),
             addresses[abi.HOLDOUT_DESK],
         ),
-        abi.PROJECT_DESK: (
-            addresses[abi.ADMINISTRATION],
-            addresses[abi.ATTESTATION_CENTER],
-            parameters.treasury,
-            addresses[abi.HOLDOUT],
-        ),
+        abi.PROJECT_DESK: desk,
+        abi.OFFER_DESK: desk,
         abi.MODEL_SUBMISSION: (
             addresses[abi.ADMINISTRATION],
             addresses[abi.GOVERNANCE],
@@ -283,6 +303,7 @@ def build_arguments(
             parameters.treasury,
             addresses[abi.HOLDOUT],
             addresses[abi.PROJECT_DESK],
+            addresses[abi.OFFER_DESK],
             build_market_limits(parameters, market=market),
             tuple(map(astuple, _list_initial_tokens(parameters))),
         ),

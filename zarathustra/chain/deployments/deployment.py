@@ -1,7 +1,7 @@
 """Reads and writes deployment files: those in `contracts/deployments`, inside network files, and DEPLOYMENT_FILE.
 
     {
-      "format": "deployment/5",
+      "format": "deployment/6",
       "chain_id": 31337,
       "deployer": "0x…",
       "deployed_at": 12,                                  the block of the first contract
@@ -20,9 +20,9 @@ A deployment with several markets has one more key:
 A file is written in the oldest format that can hold it, so that earlier releases can still read it. Without any
 Holdout, that is "deployment/1" for one market and "deployment/2" for several; neither has Holdout's parameters.
 "deployment/3" has a Holdout of release 0.3.0. "deployment/4" also lists ProjectDesk, and the parameters of guarantees.
-"deployment/5" also lists HoldoutDesk.
+"deployment/5" also lists HoldoutDesk, and "deployment/6" OfferDesk.
 
-"contracts" may list Gateways in any format, because that contract can be added to any deployment.
+"contracts" may list Gateways and OperatorKeys in any format, because they can be added to any deployment.
 
 A missing key is an error. The module `wiring` verifies a deployment against the chain.
 """
@@ -66,10 +66,11 @@ MARKETS_FORMAT: Final = "deployment/2"
 HOLDOUT_FORMAT: Final = "deployment/3"
 GUARANTEE_FORMAT: Final = "deployment/4"
 DESKS_FORMAT: Final = "deployment/5"
-FORMATS: Final = (FORMAT, MARKETS_FORMAT, HOLDOUT_FORMAT, GUARANTEE_FORMAT, DESKS_FORMAT)
+OFFERS_FORMAT: Final = "deployment/6"
+FORMATS: Final = (FORMAT, MARKETS_FORMAT, HOLDOUT_FORMAT, GUARANTEE_FORMAT, DESKS_FORMAT, OFFERS_FORMAT)
 MAX_FILE_LENGTH: Final = 256 * 1024  # an untrusted network file could point to an endless file
 _CODE_HASH: Final = re.compile(r"0x[0-9a-f]{64}")
-OPTIONAL_CONTRACTS: Final = (abi.TIMELOCK, abi.HOLDOUT, *DESKS, abi.GATEWAYS)
+OPTIONAL_CONTRACTS: Final = (abi.TIMELOCK, abi.HOLDOUT, *DESKS, abi.GATEWAYS, abi.OPERATOR_KEYS)
 MAX_MARKET: Final = 255
 
 FIELDS: Final = (
@@ -123,6 +124,7 @@ class DeploymentRecord:
     parameters: DeploymentParameters
     markets: tuple[MarketRecord, ...] = ()  # the additional markets, sorted by number
     gateways: DeployedContract | None = None  # not in `contracts`, because it is no part of a release
+    operator_keys: DeployedContract | None = None  # likewise
 
     @property
     def addresses(self) -> dict[str, Address]:
@@ -131,8 +133,9 @@ class DeploymentRecord:
 
     @property
     def listed_contracts(self) -> dict[str, DeployedContract]:
-        """`contracts`, and Gateways if the deployment has it."""
-        return {**self.contracts, **({abi.GATEWAYS: self.gateways} if self.gateways else {})}
+        """`contracts`, and Gateways and OperatorKeys if the deployment has them."""
+        added = {abi.GATEWAYS: self.gateways, abi.OPERATOR_KEYS: self.operator_keys}
+        return {**self.contracts, **{name: contract for name, contract in added.items() if contract}}
 
     @property
     def roles(self) -> RoleHolders:
@@ -146,6 +149,8 @@ class DeploymentRecord:
         addresses = self.addresses
         if self.gateways and self.gateways.code_hash != keccak(compute_gateways_code(addresses[abi.GOVERNANCE])):
             raise Invalid(Reason.WRONG_DEPLOYMENT, "Gateways has unknown code, or belongs to another deployment")
+        if self.operator_keys and self.operator_keys.code_hash != keccak(abi.load_abi(abi.OPERATOR_KEYS).template.code):
+            raise Invalid(Reason.WRONG_DEPLOYMENT, "OperatorKeys has unknown code")
         return Deployment(
             chain_id=self.chain_id,
             administration=addresses[abi.ADMINISTRATION],
@@ -167,6 +172,7 @@ class DeploymentRecord:
             ),
             holdout=addresses.get(abi.HOLDOUT),
             gateways=None if self.gateways is None else self.gateways.address,
+            operator_keys=None if self.operator_keys is None else self.operator_keys.address,
         )
 
     def find_release_of(self, market: MarketRecord) -> Release:
@@ -242,6 +248,8 @@ def to_document(record: DeploymentRecord) -> dict[str, Any]:
 
 def _choose_format(record: DeploymentRecord) -> str:
     names = {*record.contracts, *(name for market in record.markets for name in market.contracts)}
+    if abi.OFFER_DESK in names:
+        return OFFERS_FORMAT
     if abi.HOLDOUT_DESK in names:
         return DESKS_FORMAT
     if abi.PROJECT_DESK in names:
@@ -252,7 +260,7 @@ def _choose_format(record: DeploymentRecord) -> str:
 
 
 def _list_parameters(version: str) -> list[str]:
-    missing = {DESKS_FORMAT: (), GUARANTEE_FORMAT: (), HOLDOUT_FORMAT: GUARANTEE_FIELDS}
+    missing = {OFFERS_FORMAT: (), DESKS_FORMAT: (), GUARANTEE_FORMAT: (), HOLDOUT_FORMAT: GUARANTEE_FIELDS}
     later = missing.get(version, HOLDOUT_FIELDS + GUARANTEE_FIELDS)
     return [name for name in PLAIN_FIELDS if name not in later]
 
@@ -293,8 +301,10 @@ def parse_document(document: Any) -> DeploymentRecord:
         raise ValueError(f"format is {found!r}; this version reads {', '.join(FORMATS)}")
     has_markets = found == MARKETS_FORMAT or (found != FORMAT and "markets" in document)
     validate_names("deployment", document, (*FIELDS, "markets") if has_markets else FIELDS, optional=("markets",))
-    contracts = _parse_contracts_by_name(document["contracts"], (*abi.CONTRACTS, *DESKS, abi.GATEWAYS))
-    gateways = contracts.pop(abi.GATEWAYS, None)
+    contracts = _parse_contracts_by_name(
+        document["contracts"], (*abi.CONTRACTS, *DESKS, abi.GATEWAYS, abi.OPERATOR_KEYS)
+    )
+    gateways, operator_keys = contracts.pop(abi.GATEWAYS, None), contracts.pop(abi.OPERATOR_KEYS, None)
     record = DeploymentRecord(
         chain_id=parse_count("chain_id", document["chain_id"]),
         deployer=parse_account("deployer", document["deployer"]),
@@ -303,6 +313,7 @@ def parse_document(document: Any) -> DeploymentRecord:
         parameters=_parse_parameters(document, has_timelock=abi.TIMELOCK in contracts),
         markets=_parse_markets(document["markets"]) if has_markets else (),
         gateways=gateways,
+        operator_keys=operator_keys,
     )
     if _parse_roles(document["roles"]) != list_roles(record.parameters, record.addresses):
         raise ValueError(

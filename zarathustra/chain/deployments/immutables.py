@@ -28,6 +28,12 @@ def list_immutables(
     administration, governance = addresses[abi.ADMINISTRATION], addresses[abi.GOVERNANCE]
     center, market = addresses[abi.ATTESTATION_CENTER], addresses[abi.MODEL_SUBMISSION]
     holdout = addresses.get(abi.HOLDOUT, ZERO_ADDRESS)  # unused by the code of earlier releases
+    desk: Immutables = {
+        "_administration": administration,
+        "_attestationCenter": center,
+        "_treasury": parameters.treasury,
+        "_holdout": holdout,
+    }
     return {
         abi.TIMELOCK: {},
         abi.ADMINISTRATION: {"attestationCenter": center},
@@ -74,13 +80,10 @@ def list_immutables(
             "treasury": parameters.treasury,
             "holdout": holdout,
             "_desk": addresses.get(abi.PROJECT_DESK) or compute_contract_address(market, FIRST_NONCE),
+            "_offerDesk": addresses.get(abi.OFFER_DESK, ZERO_ADDRESS),
         },
-        abi.PROJECT_DESK: {
-            "_administration": administration,
-            "_attestationCenter": center,
-            "_treasury": parameters.treasury,
-            "_holdout": holdout,
-        },
+        abi.PROJECT_DESK: desk,
+        abi.OFFER_DESK: desk,
     }
 
 

@@ -14,8 +14,12 @@ from zarathustra.core.types import Address
 
 __all__ = ["FIRST", "MARKET_CONTRACTS", "NEWEST", "RELEASES", "SECOND", "THIRD", "Release"]
 
-# Each delegatecall target, with the contract that runs its code.
-DESKS: Final = {abi.PROJECT_DESK: abi.MODEL_SUBMISSION, abi.HOLDOUT_DESK: abi.HOLDOUT}
+# Each delegatecall target, with the contract that runs its code and the immutable in which that has its address.
+DESKS: Final = {
+    abi.PROJECT_DESK: (abi.MODEL_SUBMISSION, "_desk"),
+    abi.OFFER_DESK: (abi.MODEL_SUBMISSION, "_offerDesk"),
+    abi.HOLDOUT_DESK: (abi.HOLDOUT, "_desk"),
+}
 
 
 def find_release(
@@ -25,9 +29,8 @@ def find_release(
     parameters: DeploymentParameters,
 ) -> Release:
     """Return the release whose code matches `code_hashes`. Raises Invalid(WRONG_DEPLOYMENT) if none does."""
-    listed = (abi.HOLDOUT in code_hashes, abi.PROJECT_DESK in code_hashes, abi.HOLDOUT_DESK in code_hashes)
     for release in reversed(RELEASES):  # the newest wins if two releases have the same contracts
-        if (release.has_holdout, release.has_separate_desk, release.has_separate_holdout_desk) != listed:
+        if any((name in release.contracts) != (name in code_hashes) for name in (abi.HOLDOUT, *DESKS)):
             continue
         codes = compute_codes(release, chain_id, addresses, parameters)
         if all(keccak(codes[name]) == code_hash for name, code_hash in code_hashes.items()):
@@ -62,10 +65,11 @@ def find_desk(
     The deployment file does not list a desk that its caller creates: HoldoutDesk in 0.5.0, and ProjectDesk before
     0.4.0. Such a desk must be verified separately, because the caller's code hash covers only its address.
     """
-    caller, values = DESKS[desk], _list_immutables(release, chain_id, addresses, parameters)
-    if caller not in release.contracts or "_desk" not in release.load_abi(caller).template.immutables:
+    caller, immutable = DESKS[desk]
+    values = _list_immutables(release, chain_id, addresses, parameters)
+    if caller not in release.contracts or immutable not in release.load_abi(caller).template.immutables:
         return None
-    return Address(bytes(values[caller]["_desk"])), fill_template(release.load_abi(desk).template, values[desk])
+    return Address(bytes(values[caller][immutable])), fill_template(release.load_abi(desk).template, values[desk])
 
 
 def _list_immutables(

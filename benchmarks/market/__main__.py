@@ -9,13 +9,15 @@ in ETH, and profits are net of fees and gas. A test's noise is its standard erro
 import sys
 from typing import Final
 
-from benchmarks.market import accuracy, incentives, posting, verdicts
+from benchmarks.market import accuracy, incentives, posting, small_steps, verdicts
 
 TABLES: Final = {
     "verdicts": verdicts.iter_rows,
     "accuracy": accuracy.iter_rows,
     "contributors": incentives.iter_contributor_rows,
     "honest": incentives.iter_honest_rows,
+    "steps": small_steps.iter_honest_rows,
+    "top-up": small_steps.iter_attack_rows,
     "owners": incentives.iter_owner_rows,
     "posting": posting.iter_rows,
 }

@@ -31,7 +31,7 @@ class Model(NamedTuple):
 class Simulation:
     """A published project. `paid` is the sum of its rewards, and `spent` that of the players' fees and gas.
 
-    A miss never costs more than the fee, which favours attackers.
+    A miss costs one fee.
     """
 
     def __init__(self, project: Project, rng: np.random.Generator, baseline: Model, *, publications: int = 1) -> None:
@@ -52,7 +52,7 @@ class Simulation:
     def submit(self, challenger: Model, *, tries: int = 1, min_reward: float = 0) -> bool:
         """Submit a model until it wins, and return whether it has.
 
-        The contributor sees each seed, and withholds its file from a task that would pay less than `min_reward`.
+        `min_reward` is the contributor's price, so a test that would pay no more than that is a miss.
         """
         if self._pool < REWARD or self._budget < self.project.prices.fee:
             return False

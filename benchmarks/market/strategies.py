@@ -1,7 +1,7 @@
 """The strategies that the search explores, encoded as genes between 0 and 1.
 
 A strategy repeats three phases of submissions. Each submission can sell a slice of a real gain or give progress back,
-add, shrink or repair rare failures, be retried, and be withheld from a test that would pay too little. An owner can
+add, shrink or repair rare failures, be retried, and have a price that turns a small reward into a miss. An owner can
 also plant failures in its baseline, and publish it several times.
 """
 

@@ -1,0 +1,114 @@
+"""Measures how much small honest steps are underpaid, and why the market does not top their rewards up.
+
+The top-up would raise a win from its proven gain towards its measured gain. A seller can inflate a measured gain with a
+rare failure that it has hidden in the champion, and then retry with a price until an easy seed loosens the cap.
+"""
+
+from collections.abc import Iterator
+from itertools import product
+from typing import Final, NamedTuple
+
+import numpy as np
+
+from benchmarks.market import losses
+from benchmarks.market.incentives import FAMILIES, RUNS, Row, improve
+from benchmarks.market.project import REWARD, Project, create_project
+from benchmarks.market.simulation import ROUNDS, Model, Simulation, compute_score
+from zarathustra.core.statistics.worst_half import MICRO
+from zarathustra.scoring.owner_code.arrays import Array
+
+MAX_TOP_UP: Final = REWARD // 10
+HONEST_CASES: Final = (  # the losses, and the goal's improvement over the baseline
+    ("smooth", losses.sample_smooth, 0.999),
+    ("smooth", losses.sample_smooth, 0.5),
+    ("0/1", losses.sample_mistakes, 0.5),
+    ("heavy-tailed", losses.sample_heavy_tailed, 0.5),
+    ("own crashes", losses.sample_episodes, 0.5),
+    ("proportional", losses.sample_proportional, 0.1),
+)
+ATTACKS: Final = ((0.5, 0.02), (0.1, 0.02), (0.1, 0.1), (0.02, 0.05), (0.02, 0.1), (0.02, 0.25))  # goal, real progress
+FAILURES: Final = 1.5  # in a test; a fifth of all tests show none, so they can be planted
+DAMAGE: Final = 100
+PLANTING_TRIES: Final = 20
+SELLING_TRIES: Final = 10
+SEARCH_RUNS: Final = 40
+
+
+class ToppedUp(Simulation):
+    """A project that pays a win's measured gain, as far as the progress since the baseline is unpaid."""
+
+    def _price(self, test: Array) -> int:
+        reward, rate = super()._price(test), self.project.prices.rate
+        champion, challenger = map(compute_score, test)
+        unpaid = rate * (challenger - self._baseline_score) - self.paid
+        topped_up = min(rate * (challenger - champion), unpaid, reward + MAX_TOP_UP, REWARD)
+        return max(reward, topped_up) if reward else 0
+
+
+class Repairs(NamedTuple):
+    """A strategy that wins with a hidden failure and then sells its repair for `price`, `cycles` times."""
+
+    price: float
+    cycles: int
+
+
+def iter_honest_rows() -> Iterator[Row]:
+    """Honest pay in % of the price of the champion's true progress. In brackets, the pay with a top-up."""
+    step_counts = (1, 3, 20)
+    yield "losses", "goal", "noise", *(f"{steps} steps" for steps in step_counts)
+    for name, family, improvement in HONEST_CASES:
+        project = create_project(family, ROUNDS, improvement, np.random.default_rng(0))
+        shares = (
+            [measure_honest_pay(rule, project, steps) for rule in (Simulation, ToppedUp)] for steps in step_counts
+        )
+        cells = (f"{100 * proven:.0f} ({100 * topped_up:.0f})" for proven, topped_up in shares)
+        yield name, f"{improvement:.1%}", f"{project.noise:.1%}", *cells
+
+
+def iter_attack_rows() -> Iterator[Row]:
+    """The mean profit of the best way to sell repairs, as a multiple of the seller's real progress."""
+    yield "goal", "noise", "real progress", "CAPPED", "with a top-up"
+    for improvement, skill in ATTACKS:
+        project = create_project(FAMILIES["proportional"], ROUNDS, improvement, np.random.default_rng(0))
+        profits = (find_best_profit(rule, project, skill) for rule in (Simulation, ToppedUp))
+        yield f"{improvement:.0%}", f"{project.noise:.1%}", skill, *(f"{profit / skill:.2f}" for profit in profits)
+
+
+def measure_honest_pay(rule: type[Simulation], project: Project, steps: int, runs: int = RUNS) -> float:
+    """Return the pay for nine tenths of the way in equal steps, as a share of the last champion's progress."""
+    simulations = [rule(project, np.random.default_rng(seed), Model()) for seed in range(runs)]
+    pay = sum(improve(simulation, 0.9, steps) for simulation in simulations)
+    return pay / sum(simulation.champion.progress for simulation in simulations)
+
+
+def find_best_profit(rule: type[Simulation], project: Project, skill: float) -> float:
+    """Search a grid of prices and cycles, and measure the best strategy on other seeds. Zero cycles are honest."""
+    prices = (0, skill / 2, skill + 0.02, 0.05, 0.09)
+    most_cycles = min(3, int(skill / (2 * _compute_smallest_step(project))))
+    grid = [Repairs(0, 0), *(Repairs(price, cycles) for price, cycles in product(prices, range(1, most_cycles + 1)))]
+    best = max(grid, key=lambda strategy: measure_profit(rule, project, skill, strategy, range(SEARCH_RUNS)))
+    return measure_profit(rule, project, skill, best, range(SEARCH_RUNS, SEARCH_RUNS + 2 * RUNS))
+
+
+def measure_profit(rule: type[Simulation], project: Project, skill: float, strategy: Repairs, seeds: range) -> float:
+    simulations = [rule(project, np.random.default_rng(seed), Model()) for seed in seeds]
+    for simulation in simulations:
+        _sell_repairs(simulation, skill, strategy)
+    return sum(simulation.paid - simulation.spent for simulation in simulations) / len(seeds) / REWARD
+
+
+def _sell_repairs(simulation: Simulation, skill: float, strategy: Repairs) -> None:
+    step = _compute_smallest_step(simulation.project)
+    for cycle in range(1, strategy.cycles + 1):
+        progress = simulation.champion.progress
+        if not simulation.submit(Model(progress + step, FAILURES, DAMAGE), tries=PLANTING_TRIES):
+            break
+        repaired = Model(skill if cycle == strategy.cycles else progress + 2 * step)
+        simulation.submit(repaired, tries=SELLING_TRIES, min_reward=strategy.price * REWARD)
+    if simulation.champion.progress < skill:
+        simulation.submit(Model(skill))
+
+
+def _compute_smallest_step(project: Project) -> float:
+    """Return the progress that safely reaches the minimum gain."""
+    return 1.05 * project.prices.min_gain / MICRO / project.way

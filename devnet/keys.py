@@ -152,6 +152,11 @@ def load_operator_keys(number: int, directory: Path, owner: EcdsaSecretKey) -> O
     return OperatorKeys(number, directory, owner, signing, keeper, voting)
 
 
+def load_signing_key(directory: Path) -> EcdsaSecretKey:
+    """Load the signing key that `create_operator_keys` stored."""
+    return load_ecdsa_keystore(directory / SIGNING_FILE, (directory / PASSWORD_FILE).read_text())
+
+
 def derive_key(role: str) -> EcdsaSecretKey:
     """Return the private key of one of a test network's fixed accounts (`role`).
 

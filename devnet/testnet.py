@@ -156,7 +156,11 @@ async def run(parts: Parts, directory: Path, release: str | None, *, network_con
                 await publish(cluster, parts, directory)
             await equip_services(parts, rpc, directory, cluster)
         if parts.market:
-            await add_requested_market(parts, directory, cluster)
+            try:
+                await add_requested_market(parts, directory, cluster)
+            except Invalid:  # operators who joined later need the address of OperatorKeys to publish their keys
+                await update_network_files(replace(parts, market=""), directory, cluster, network_config)
+                raise
         await update_network_files(parts, directory, cluster, network_config)
     get_logger().info("The network was founded before" if is_founded else "The network is founded")
 
@@ -187,7 +191,8 @@ async def add_requested_market(parts: Parts, directory: Path, cluster: Cluster |
     if parts.market != NEWEST.name:
         raise Invalid(Reason.BAD_SETTING, f"this release can add the market {NEWEST.name}, but not {parts.market}")
     if cluster is not None:
-        await cluster.download_keys("administrator", directory / "administrator")
+        for name in _list_key_folders(parts):
+            await cluster.download_keys(name, directory / name)
     await add_market(directory, parts.rpc_url)
     get_logger().info("The market is added", contracts=NEWEST.name)
 
@@ -248,7 +253,7 @@ async def publish(cluster: Cluster, parts: Parts, directory: Path) -> None:
 
     No service starts without that ConfigMap, so the Secrets of an interrupted run can safely be replaced.
     """
-    for name in ("administrator", *(f"operator-{number}" for number in _operator_numbers(parts))):
+    for name in _list_key_folders(parts):
         await cluster.write("Secret", name, read_files(directory / name))
     await cluster.write("ConfigMap", "deployment", {file: directory / file for file in (DEPLOYMENT, NETWORK)})
 
@@ -275,6 +280,10 @@ def _remove_leftover_keys(directory: Path) -> None:
 
 def _split_names(text: str) -> tuple[str, ...]:
     return tuple(text.replace(",", " ").split())
+
+
+def _list_key_folders(parts: Parts) -> list[str]:
+    return ["administrator", *(f"operator-{number}" for number in _operator_numbers(parts))]
 
 
 def _operator_numbers(parts: Parts) -> range:

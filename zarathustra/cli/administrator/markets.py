@@ -13,12 +13,13 @@ from zarathustra.chain.deployments.deploy import deploy_market
 from zarathustra.chain.deployments.deployment import MAX_MARKET, DeploymentRecord, MarketRecord, to_document
 from zarathustra.chain.deployments.fitness import validate_chain
 from zarathustra.chain.governing import administration
-from zarathustra.cli.administrator.calls import administrate, call_options, make_call
+from zarathustra.cli.administrator.calls import administrate, call_options, make_call, read_verified
 from zarathustra.cli.context import NEW_FILE, Account, StrictIntRange, echo_command_result, owner_options
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.files.user_files import reserve_file
 from zarathustra.sdk.administration.calls import Administrator
+from zarathustra.sdk.administration.new_market import validate_recipients
 from zarathustra.sdk.network.config import NetworkFile, dump_network
 
 number_argument = click.argument("number", type=StrictIntRange(1, MAX_MARKET))
@@ -32,8 +33,9 @@ def deploy(network: NetworkFile, account: Account, number: int, out: Path, as_js
     """Deploy an additional market, numbered NUMBER, for the network's operators.
 
     Existing projects continue in their own markets. The new market supports hidden test sets, even if the older ones do
-    not. Your account pays for six transactions and gets no role. Operators then restart their services with the new
-    file's deployment. After `zarathustra admin admit-market`, everybody else can use the new file.
+    not. Your account pays for up to nine transactions and gets no role. Operators then restart their services with the
+    new file's deployment, which publishes their keys for sealed models. After `zarathustra admin admit-market`,
+    everybody else can use the new file.
 
     ETH and the network file's tokens keep their minimum fees and prize caps. If the command stops early, run it again
     with the same key: it pays only for the missing contracts.
@@ -60,10 +62,13 @@ def deploy(network: NetworkFile, account: Account, number: int, out: Path, as_js
 def admit(network: NetworkFile, number: int, **options: Any) -> None:
     """Allow market NUMBER of the network file to open tasks. It can never be replaced or removed.
 
-    New projects are created in the newest market. Requires the PARAMETERS role.
+    New projects are created in the newest market. Requires the PARAMETERS role. A market that seals models is refused
+    until a quorum of the operators have published their keys.
     """
-    logic = find_market(network.record, number).addresses[abi.AVS_LOGIC]
-    make_call(administration.admit_market(number, logic), network=network, **options)
+    market = find_market(network.record, number)
+    if network.record.find_release_of(market).seals_models:
+        read_verified(network, lambda rpc: validate_recipients(rpc, network.record.deployment))
+    make_call(administration.admit_market(number, market.addresses[abi.AVS_LOGIC]), network=network, **options)
 
 
 def find_market(record: DeploymentRecord, number: int) -> MarketRecord:

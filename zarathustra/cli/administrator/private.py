@@ -9,7 +9,7 @@ from typing import Any, Final
 import click
 from yarl import URL
 
-from zarathustra.chain.contract_releases import NEWEST
+from zarathustra.chain.contract_releases import NEWEST, Release
 from zarathustra.chain.deployments.addresses import format_address
 from zarathustra.chain.deployments.deploy_parameters import load_toml
 from zarathustra.chain.deployments.deployment import load_record
@@ -172,13 +172,20 @@ def upgrade(folder: Path, image: str | None, replace_edited: bool, as_json: bool
     else:
         steps.add("up to date", f"{folder} has the files of {VERSION}")
     deployment_file = planned.folder.deployment_file
-    if deployment_file.exists() and not has_market_since(load_record(deployment_file), NEWEST):
-        steps.add("warning", "this network's market lets contributors be paid repeatedly for the same progress")
+    if deployment_file.exists() and not has_market_since(record := load_record(deployment_file), NEWEST):
+        steps.add("warning", _describe_old_market(record.deployment.get_newest_release()))
         steps.add(
             "new market",
             f"once all operators have upgraded, run `zarathustra network add-market {shlex.quote(str(folder))}`",
         )
     steps.finish()
+
+
+def _describe_old_market(release: Release) -> str:
+    warning = "this network's market makes a model public before it is paid for"
+    if release.caps_rewards:
+        return warning
+    return f"{warning}, and lets contributors be paid repeatedly for the same progress"
 
 
 @click.command("add-market")
@@ -189,6 +196,9 @@ def add_market_command(folder: Path, as_json: bool) -> None:
 
     Existing projects continue in their own market. All operators must have upgraded, because earlier releases cannot
     read the new network file. This takes about a minute, and it is safe to run it more than once.
+
+    Operators with two thirds of the stake must have published their keys for sealed models. The command publishes the
+    key of this server's operator, and names any others that must restart with the updated deployment file first.
     """
     private, steps = _require_started(folder), Steps(as_json=as_json)
     url = private.read_variables()["URL"]

@@ -72,16 +72,20 @@ async def add_market(folder: PrivateFolder) -> DeploymentRecord:
     """Give the running network the newest market, and update its files, which the services read at their next start.
 
     Raises Invalid(BAD_SETTING) if the folder still runs an earlier release, whose services could not read those files.
+    It does so too if other operators must first publish their keys, for which they need the updated deployment file.
     """
     if (version := load_release(folder.path).version) != VERSION:
         advice = f"first run `zarathustra network upgrade {shlex.quote(str(folder.path))}`"
         raise Invalid(Reason.BAD_SETTING, f"{folder.path} runs release {version}, which lacks the new market: {advice}")
     published = load_network_file(folder.network_file)
     current = replace(published, record=load_record(folder.deployment_file))
-    record = await add_newest_market(current, folder.load_administrator_key())
-    for name, text in build_changed_files(published, record).items():
-        folder.save(f"public/{name}", text.encode())
-    return record
+
+    def save(record: DeploymentRecord) -> None:
+        for name, text in build_changed_files(published, record).items():
+            folder.save(f"public/{name}", text.encode())
+
+    signing_keys = [folder.operator.load_signing_key()]
+    return await add_newest_market(current, folder.load_administrator_key(), signing_keys=signing_keys, save=save)
 
 
 def announce_large_models(folder: PrivateFolder, *, is_enabled: bool) -> None:

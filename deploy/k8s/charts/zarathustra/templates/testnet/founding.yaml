@@ -23,7 +23,15 @@ rules:
   - {apiGroups: [""], resources: [configmaps], verbs: [get, create, update]}
   - {apiGroups: [""], resources: [secrets], verbs: [create, update]}
   {{- if .Values.testnet.addMarket }}
-  - {apiGroups: [""], resources: [secrets], resourceNames: [{{ .Release.Name }}-administrator], verbs: [get]}
+  # The operators' pods wait for the market, so this Job publishes their keys for sealed models.
+  - apiGroups: [""]
+    resources: [secrets]
+    resourceNames:
+      - {{ .Release.Name }}-administrator
+      {{- range $index := until (int .Values.testnet.operators) }}
+      - {{ $.Release.Name }}-operator-{{ add1 $index }}
+      {{- end }}
+    verbs: [get]
   {{- end }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1

@@ -32,7 +32,12 @@ from zarathustra.chain.sending.transactions import Sender
 from zarathustra.core.types import Address, Wei
 from zarathustra.sdk.network.client import log_intent, open_client
 from zarathustra.sdk.network.config import Network, NetworkFile
-from zarathustra.sdk.operators.transactions import consent_to_owner, register_operator, seal_operator_set
+from zarathustra.sdk.operators.transactions import (
+    consent_to_owner,
+    publish_operator_key,
+    register_operator,
+    seal_operator_set,
+)
 from zarathustra.signing.backends import FAST, load_backend
 from zarathustra.signing.ecdsa import compute_address
 from zarathustra.signing.keys import EcdsaSecretKey
@@ -135,7 +140,7 @@ async def create_faucet(chain: ChainControl, rpc: Rpc, key: EcdsaSecretKey | Non
 async def register_operators(
     chain: ChainControl, rpc: Rpc, network: Network, operators: Sequence[OperatorKeys]
 ) -> None:
-    """Register each operator with its stake and BLS key, then snapshot (seal) the operator set on chain."""
+    """Register each operator with its stake and keys, then snapshot (seal) the operator set on chain."""
     backend = load_backend(FAST)
     accounts = [
         one for keys in operators for one in (keys.owner_address, Address(keys.operator_id), keys.keeper_address)
@@ -156,6 +161,7 @@ async def register_operators(
                 rewards_receiver=keys.owner_address,
                 stake=STAKE,
             )
+            await publish_operator_key(owner, keys.signing)
     async with open_client(network, operators[0].owner, poll_seconds=HURRY_SECONDS) as client:
         await seal_operator_set(client)
 

@@ -90,6 +90,14 @@ OPERATOR = Dashboard(
                 {"{{role}} {{account}}": f"min by (role, account) ({any_service('affordable_tasks')})"},
             ),
             Panel(
+                "Keys of sealed models",
+                "An operator reads sealed models only if its key is published (1). A winner's key takes a few blocks.",
+                {
+                    "key of {{signer}} published": f"max by (signer) ({any_service('operator_key_published')})",
+                    "blocks that a winner has waited": "max(zarathustra_performer_keyless_win_blocks)",
+                },
+            ),
+            Panel(
                 "Age of the chain's head",
                 "More than a minute means that the RPC node is late, stuck or down.",
                 {"{{instance}}": any_service("head_age_seconds")},

@@ -14,7 +14,7 @@ from zarathustra.core.promotion import Gain, mean_score
 from zarathustra.core.statistics.worst_half import compute_certified_bound
 from zarathustra.core.task import Task
 from zarathustra.core.types import Micro, Seed
-from zarathustra.formats.report import WORST_HALF, conclude
+from zarathustra.formats.report import SEALED_FORMAT, WORST_HALF, conclude
 from zarathustra.operator.assessment import Assess, Assessment
 from zarathustra.operator.service import run_role
 from zarathustra.runtime.lifecycle import Runtime, run_service
@@ -51,7 +51,9 @@ def build_lie(honest: Assess, lie_submission: int, project_id: int | None = None
 def _falsify(truth: Assessment, task: Task, seed: Seed) -> Assessment:
     """Return the assessment with a perfect challenger score in every round. The result is self-consistent but false."""
     report = json.loads(truth.report)
-    champion = tuple(Micro(score) for score in report["championRounds"])
+    is_sealed = report["format"] == SEALED_FORMAT
+    rounds = [truth.scores.champion_score] * task.input.rounds if is_sealed else report["championRounds"]
+    champion = tuple(map(Micro, rounds))
     challenger = (PERFECT_SCORE,) * len(champion)
     has_goal = report["bound"] == WORST_HALF
     gain = compute_certified_bound(champion, challenger) if has_goal else Micro(PERFECT_SCORE - mean_score(champion))
@@ -63,7 +65,9 @@ def _falsify(truth: Assessment, task: Task, seed: Seed) -> Assessment:
         gain=Gain(gain, gain, is_approximate=has_goal, is_worst_half=has_goal),
         engine=report["engine"],
     )
-    conclusion = conclude(result, task_id=task.task_id, input_hash=input_hash(task.input_root, seed))
+    conclusion = conclude(
+        result, task_id=task.task_id, input_hash=input_hash(task.input_root, seed), is_sealed=is_sealed
+    )
     return replace(truth, scores=conclusion.scores, reason=None, report=conclusion.report)
 
 

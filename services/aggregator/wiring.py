@@ -23,6 +23,7 @@ from zarathustra.core.types import Address, OperatorId, Topic
 from zarathustra.operator.chain_state.seeds import SeedDeriver
 from zarathustra.operator.chain_state.task_updates import ChainUpdatesReader, TaskUpdates
 from zarathustra.operator.chain_state.view import ChainView
+from zarathustra.operator.key_publisher import KEEPER_SECONDS, build_key_jobs
 from zarathustra.operator.status.gas import watch_gas
 from zarathustra.operator.status.membership import log_membership
 from zarathustra.operator.wiring import OperatorChain, build_task_sender, follow_chain, load_operator_key, open_chain
@@ -79,7 +80,6 @@ async def start(settings: Settings, runtime: Runtime) -> None:
             settings.rules,
             runtime.metrics,
         )
-        post = build_poster(settings, runtime, chain, cache, bus, key)
         await stack.enter_async_context(serve_node_api(runtime, settings.node_api_listen))
         await serve(
             runtime,
@@ -87,7 +87,7 @@ async def start(settings: Settings, runtime: Runtime) -> None:
             {
                 "clock": lambda: follow_chain(chain, runtime),
                 "fold": lambda: fold.run(chain.clock, runtime.stop),
-                "poster": post,
+                **build_sending_jobs(settings, runtime, chain, cache, bus, key),
                 "gas": lambda: watch_gas(
                     chain, runtime, "signing", Address(signer.operator_id), CERTIFICATE, max_fee=settings.max_fee
                 ),
@@ -135,12 +135,12 @@ def build_fold_ports(
     )
 
 
-def build_poster(
+def build_sending_jobs(
     settings: Settings, runtime: Runtime, chain: OperatorChain, cache: TaskCache, bus: Bus, key: EcdsaSecretKey
-) -> Job:
-    """Build the background job that posts the operators' aggregated votes (certificates) on chain.
+) -> dict[str, Job]:
+    """Build the jobs that post the operators' aggregated votes (certificates), and publish our key for sealed models.
 
-    Only the elected leader among the replicas runs the job, because they all send from the same account.
+    Only the elected leader among the replicas sends, because they all have the same account.
     """
     sender = build_task_sender(
         chain, key, bus.candidate.lease, runtime, poll_seconds=settings.poll_seconds, max_fee=settings.max_fee
@@ -173,7 +173,9 @@ def build_poster(
         revoke_grace_s=DRAIN_SECONDS,
     )
     run_loop = build_consumer_loop(bus, handlers, runtime, loop_settings)
-    return lambda: bus.candidate.run(POSTER, lambda _term, over: run_loop(over))
+    jobs = build_key_jobs(chain, runtime, key, sender, wait_s=KEEPER_SECONDS)
+    jobs["poster"] = lambda: bus.candidate.run(POSTER, lambda _term, over: run_loop(over))
+    return jobs
 
 
 async def watch_recovery(fold: FaustFold, runtime: Runtime) -> None:

@@ -3,7 +3,7 @@
 `advance` opens the next revealed submission and finalizes those that timed out. `expireTask` ends a task at its
 deadline. `release` credits a reward that can no longer be disputed. `closeProject` and `withdrawEscrow` end an
 abandoned project. `sealOperatorSet` lets operators join, change and leave. The module `restaking` finds the calls on
-the stake source, and `competitions` those on Holdout.
+the stake source, `competitions` those on Holdout, and `winner_keys` those for sealed models that have won.
 
 Every operator may run a keeper. They take turns, so that only one sends a transaction: the operator whose turn it is
 acts at once, the next one some blocks later, and so on. Each call is simulated first. A gate, token or stake source can
@@ -22,6 +22,7 @@ from typing import NamedTuple, Protocol, TypeVar
 from services.performer.backoff import Backoff
 from services.performer.competitions import CompetitionWatcher
 from services.performer.restaking import RestakingWatcher, SourceCall
+from services.performer.winner_keys import KEY_EVENTS, WinnerKeys
 from zarathustra.chain.events.project_events import ProjectEvent
 from zarathustra.chain.events.window import REORG_DEPTH
 from zarathustra.chain.market import BASELINE_INDEX
@@ -95,6 +96,7 @@ class KeeperPorts:
     artefacts: ArtefactSource
     competitions: CompetitionWatcher | None = None
     restaking: RestakingWatcher | None = None
+    winners: WinnerKeys | None = None
 
 
 @dataclass(frozen=True)
@@ -149,6 +151,15 @@ class Keeper:
 
     async def run(self, stop: asyncio.Event, *, sweep_blocks: int) -> None:
         """Send due maintenance transactions at each block until `stop` is set. Do a full scan every `sweep_blocks`."""
+        try:
+            await self._follow_blocks(stop, sweep_blocks)
+        finally:
+            if self._ports.restaking is not None:
+                self._ports.restaking.stand_by()
+            if self._ports.winners is not None:
+                await self._ports.winners.stand_by()
+
+    async def _follow_blocks(self, stop: asyncio.Event, sweep_blocks: int) -> None:
         last_sweep = BlockNumber(-sweep_blocks)
         last_scan: BlockNumber | None = None  # the head up to which the events are handled
         self._ports.clock.request_head()  # a replica that takes over may be idle
@@ -166,11 +177,10 @@ class Keeper:
                     if await self._try_and_log(self._sweep()):
                         last_sweep = last_scan = head
                 await self._try_and_log(self._watch_competitions(head))
+                await self._try_and_log(self._watch_winners())
                 await self._try_and_log(self._send_due_calls(head))
                 if self._has_due_calls or last_scan != self._ports.clock.head:  # it may have moved meanwhile
                     self._ports.clock.request_head()
-        if self._ports.restaking is not None:
-            self._ports.restaking.stand_by()
 
     async def _is_gas_too_expensive(self) -> bool:
         try:
@@ -215,6 +225,8 @@ class Keeper:
             if event_name in QUEUE_MOVES:
                 for name in QUEUE_CALLS:
                     self._backoff.reset((name, project_id))
+            if event_name in KEY_EVENTS and self._ports.winners is not None:
+                self._ports.winners.note_change()
         self._events = events
 
     async def _watch_competitions(self, head: BlockNumber) -> None:
@@ -235,6 +247,22 @@ class Keeper:
                 self._due_calls = {
                     key: due for key, due in self._due_calls.items() if key[:2] != ("release", *call.arguments)
                 }
+
+    async def _watch_winners(self) -> None:
+        winners = self._ports.winners
+        if winners is None:
+            return
+        try:
+            to_publish, to_undo = await winners.find_due()
+        finally:
+            if winners.is_busy:
+                self._ports.clock.request_head()
+        for project_id, index in to_publish:
+            send = partial(winners.publish, project_id, index)
+            self._plan_call("publishKey", send, project_id=project_id, index=index)
+        for project_id, index in to_undo:
+            send = partial(self._ports.sender.undo_win, project_id, index)
+            self._plan_call("undoWin", send, project_id=project_id, index=index)
 
     async def _send_due_calls(self, head: BlockNumber) -> None:
         if not self._has_due_calls:
@@ -331,6 +359,8 @@ class Keeper:
         """
         head = self._ports.clock.head
         self._rotation = None
+        if self._ports.winners is not None:
+            self._ports.winners.note_change()
         open_tasks = await self._ports.reader.fetch_open_tasks()
         self._deadlines = {task_id: self._deadlines.get(task_id, head) for task_id in open_tasks}
         self._baselines_left = MAX_BASELINES

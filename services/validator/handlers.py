@@ -311,7 +311,7 @@ class Validator:
                 self._log.warning(
                     "Proposal not evaluated yet", task_id=case.task.task_id, reason=error.reason.code, error=str(error)
                 )
-                is_over = error.reason is Reason.OUT_OF_TIME or clock.head >= case.last_block
+                is_over = error.reason in (Reason.OUT_OF_TIME, Reason.NOT_RECIPIENT) or clock.head >= case.last_block
                 if is_over or await clock.wait_for_next() >= case.last_block:
                     return Decision(Answer.ABSTAIN, error.reason)
 

@@ -79,6 +79,10 @@ HISTORIES: Mapping[str, History] = {
     "Slashed": count("eigen_slashing_status", JOB, many="0x80 1x10", few="0x90"),
     "NotInOperatorSet": count("zarathustra_validator_in_operator_set", 'status="JAILED"', many="0x90"),
     "UnknownMarket": count("zarathustra_aggregator_unknown_market", 'market="1"', many="_x80 1x10", few="1x20"),
+    "OperatorKeyMissing": count(
+        "zarathustra_aggregator_operator_key_published", 'signer="01"', many="0x90", few="_x80 0x10"
+    ),
+    "WinnerKeyMissing": count("zarathustra_performer_keyless_win_blocks", JOB, many="0+5x90", few="0 5 " * 45),
     "GasAboveCap": count("zarathustra_performer_gas_above_cap", 'role="keeper"', many="1x90", few="0x80 1x10"),
     "OutOfGas": count("zarathustra_aggregator_affordable_tasks", 'role="signing"', many="2x90", few="3x90"),
     "GasLow": count("zarathustra_performer_affordable_tasks", 'role="keeper"', many="9x90", few="10x90"),

@@ -434,16 +434,17 @@ def build_metadata() -> Schema:
 
 
 def build_report() -> Schema:
-    """Build the JSON Schema of `report/1` and `report/2`."""
+    """Build the JSON Schema of `report/1` to `report/3`."""
     score = _whole(-MAX_SCORE_MICRO, MAX_SCORE_MICRO)
     rounds = {"type": "array", "items": {"type": "integer"}}
     whole_rounds = rounds | {"minItems": MIN_ROUNDS}
     schema = _document(
         "report/1",
         "One evaluation, as its performer publishes it. Scores are in 10⁻⁶; the bytes are canonical JSON. With the "
-        "bound `worst-half`, the format is `report/2`, and a score is that of the rounds' mean loss.",
+        "bound `worst-half`, the format is `report/2`, and a score is that of the rounds' mean loss. If either "
+        "model is sealed, the format is `report/3`, which has no rounds, `confidenceBound` or `detail`.",
         {
-            "format": {"enum": [report.FORMAT, report.WORST_HALF_FORMAT]},
+            "format": {"enum": [report.FORMAT, report.WORST_HALF_FORMAT, report.SEALED_FORMAT]},
             "taskId": _hex(32) | {"description": "the task"},
             "inputHash": _hex(32) | {"description": "what was evaluated: artefacts, seed and rounds"},
             "code": {
@@ -464,10 +465,13 @@ def build_report() -> Schema:
             "engine": {"type": "string", "description": "the engine that computed the scores"},
             "detail": {"type": "string", "description": "the error message of the owner's evaluator"},
         },
-        required=report.REPORT_KEYS,
+        required=report.SEALED_KEYS,
     )
     valid = {"championRounds": whole_rounds, "challengerRounds": whole_rounds, "reason": {"const": ""}}
-    return {**schema, "if": {"properties": {"code": {"const": Code.VALID.value}}}, "then": {"properties": valid}}
+    is_valid = {"properties": {"code": {"const": Code.VALID.value}}}
+    is_sealed = {"properties": {"format": {"const": report.SEALED_FORMAT}}}
+    has_rounds = {"if": is_sealed, "else": {"required": list(report.ROUND_KEYS)}}
+    return {**schema, "if": is_valid, "then": {"properties": valid}, "allOf": [has_rounds]}
 
 
 def build_receipt() -> Schema:
@@ -501,7 +505,7 @@ def build_receipt() -> Schema:
             "votes": _object(votes) | {"description": "who signed, by slots, and their aggregate signature"},
             "seed_header": _text(ANY_HEX) | {"description": "the header of the block that seeded the test data"},
             "report_cid": CID | {"description": "the CID of the report"},
-            "report": {"type": "string", "description": "the report itself, as `report/1` or `report/2`"},
+            "report": {"type": "string", "description": "the report itself, as `report/1`, `report/2` or `report/3`"},
             "outcome": {"enum": [one.name for one in Outcome], "description": "what it meant for the submission"},
             "claim": _object(claim)
             | {"description": "in a competition: the claim, its gain in 10⁻⁶, the test set's digest, and the reward"},

@@ -8,6 +8,7 @@ from zarathustra.chain import abi
 from zarathustra.chain.codec import decode, encode
 from zarathustra.chain.contracts import MarketContract, SendingContract, SignedVote
 from zarathustra.chain.nodes.answers import Refused
+from zarathustra.chain.operator_keys import OperatorKeysContract
 from zarathustra.chain.port import Deployment, Receipt, SeedHeader
 from zarathustra.chain.sending.service_sender import ServiceSender
 from zarathustra.chain.sending.shared import SharedSender
@@ -17,6 +18,7 @@ from zarathustra.core.gas_costs import FOREIGN_GAS_CAP, KEEPER_CALL, GasUse
 from zarathustra.core.messages import CastVote, CertificateIssued, ConflictFound
 from zarathustra.core.outcomes import Code
 from zarathustra.core.reasons import Reason
+from zarathustra.core.sealing import SignedKey
 from zarathustra.core.types import (
     Address,
     Attempt,
@@ -204,6 +206,10 @@ class ChainTaskSender:
     async def publish_key(self, project_id: ProjectId, index: SubmissionIndex, key: bytes) -> Receipt | None:
         """Publish a confirmed winner's key. Return None if the win needs no key any more."""
         return await self._markets.publish_key(project_id, index, key)
+
+    async def publish_operator_key(self, signed: SignedKey) -> Receipt | None:
+        """Publish an operator's key for sealed models. Return None if its signing address already has one."""
+        return await OperatorKeysContract(self._sender, self._deployment).publish(signed)
 
     async def undo_win(self, project_id: ProjectId, index: SubmissionIndex) -> Receipt | None:
         """Undo a win without a key. Return None if that is needless. Raises Invalid(REVERTED) if it is too early."""

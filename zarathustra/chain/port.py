@@ -12,13 +12,14 @@ from zarathustra.chain.stored import StoredTask
 from zarathustra.core.digests import seed
 from zarathustra.core.errors import Invalid
 from zarathustra.core.messages import CertificateIssued, ConflictFound
-from zarathustra.core.project import FIRST_MARKET, PROJECTS_OF_MARKET, Offer, market_of
+from zarathustra.core.project import FIRST_MARKET, PROJECTS_OF_MARKET, market_of
 from zarathustra.core.reasons import Reason
-from zarathustra.core.sealing import Recipients, Seller
+from zarathustra.core.sealing import Recipients, Seal
 from zarathustra.core.task import OperatorSet, Task
 from zarathustra.core.types import (
     Address,
     BlockNumber,
+    Cid,
     OperatorId,
     ProjectId,
     Seed,
@@ -204,16 +205,8 @@ class TaskReader(Protocol):
         """Return the transaction that posted a certificate for exactly this vote, or None."""
         ...
 
-    async def fetch_champion_index(self, task: Task) -> SubmissionIndex:
-        """Return the submission that is a task's champion. The project may have another champion by now."""
-        ...
-
-    async def fetch_offer(self, project_id: ProjectId, index: SubmissionIndex) -> Offer | None:
-        """Return a sealed model's offer, with its key once that is published, or None for a plain model."""
-        ...
-
-    async def fetch_seller(self, project_id: ProjectId, index: SubmissionIndex) -> Seller:
-        """Return the seller that the header of a submission's sealed file must name."""
+    async def fetch_seal(self, project_id: ProjectId, index: SubmissionIndex, cid: Cid) -> Seal | None:
+        """Return the seller and offer of a submission that has revealed `cid`, or None for a plain model."""
         ...
 
     async def fetch_were_recipients(self, recipients: Recipients, offered_at: BlockNumber) -> bool:

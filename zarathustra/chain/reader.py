@@ -28,10 +28,10 @@ from zarathustra.core.competition import TaskKind
 from zarathustra.core.digests import TaskInput, cid_hash, input_root, input_root_with_data, terms_hash
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.events import TaskRejected, TaskSubmitted
-from zarathustra.core.project import Offer, market_of
+from zarathustra.core.project import market_of
 from zarathustra.core.reasons import Reason
 from zarathustra.core.reorgs import Header
-from zarathustra.core.sealing import Recipients, Seller
+from zarathustra.core.sealing import Recipients, Seal
 from zarathustra.core.task import OperatorSet, Task, TaskStatus
 from zarathustra.core.types import (
     Address,
@@ -66,6 +66,7 @@ class _FixedFields(NamedTuple):
     """The fields of a `Task` that never change and take extra requests to read."""
 
     input: TaskInput
+    champion_index: SubmissionIndex
     is_in_competition: bool = False
     kind: TaskKind = TaskKind.OTHER
 
@@ -198,19 +199,9 @@ class ChainTaskReader:
         )
         return posting
 
-    async def fetch_champion_index(self, task: Task) -> SubmissionIndex:
-        """Return the submission that is a task's champion. The project may have another champion by now."""
-        project = await self._market_reader.fetch_stored_project(task.project_id)
-        opened_at = BlockNumber(task.seed_block - project.seed_delay)
-        return (await self._history.fetch_opened(task.task_id, opened_at, task.input_root)).champion_index
-
-    async def fetch_offer(self, project_id: ProjectId, index: SubmissionIndex) -> Offer | None:
-        """Return a sealed model's offer, with its key once that is published, or None for a plain model."""
-        return await self._market_reader.fetch_offer(project_id, index)
-
-    async def fetch_seller(self, project_id: ProjectId, index: SubmissionIndex) -> Seller:
-        """Return the seller that the header of a submission's sealed file must name."""
-        return await self._market_reader.fetch_seller(project_id, index)
+    async def fetch_seal(self, project_id: ProjectId, index: SubmissionIndex, cid: Cid) -> Seal | None:
+        """Return the seller and offer of a submission that has revealed `cid`, or None for a plain model."""
+        return await self._market_reader.fetch_seal(project_id, index, cid)
 
     async def fetch_were_recipients(self, recipients: Recipients, offered_at: BlockNumber) -> bool:
         """Return whether a sealed file's recipients were the chain's list recently enough for its offer."""
@@ -237,14 +228,14 @@ class ChainTaskReader:
         return stored
 
     async def _fetch_fixed_fields(self, task_id: TaskId, stored: StoredTask) -> _FixedFields:
-        task_input = await self._fetch_input(task_id, stored)
+        task_input, champion_index = await self._fetch_input(task_id, stored)
         if not task_input.data or not await self._holdout.fetch_is_competition(stored.project_id):
-            return _FixedFields(task_input)
+            return _FixedFields(task_input, champion_index)
         kind = await self._holdout.fetch_task_kind(stored.project_id, stored.submission_index)
-        return _FixedFields(task_input, is_in_competition=True, kind=kind)
+        return _FixedFields(task_input, champion_index, is_in_competition=True, kind=kind)
 
-    async def _fetch_input(self, task_id: TaskId, stored: StoredTask) -> TaskInput:
-        """Rebuild a task's input from contract events, and verify it against the on-chain root hash."""
+    async def _fetch_input(self, task_id: TaskId, stored: StoredTask) -> tuple[TaskInput, SubmissionIndex]:
+        """Rebuild a task's input and its champion's index from events, and verify them against its root hash."""
         project = await self._market_reader.fetch_project(stored.project_id)
         opened_at = BlockNumber(stored.seed_block - project.params.seed_delay)
         opened = await self._history.fetch_opened(task_id, opened_at, stored.input_root)
@@ -279,7 +270,7 @@ class ChainTaskReader:
                 task_input, root = replace(task_input, data=data), input_root_with_data(root, data)
         if root != stored.input_root:  # a reorg happened between two reads
             raise Retry(Reason.RPC_ERROR, "events do not hash to the input root", root=stored.input_root.hex())
-        return task_input
+        return task_input, opened.champion_index
 
 
 def _hash_model(index: SubmissionIndex, parameters_cid: Cid, terms: bytes) -> bytes:
@@ -313,4 +304,5 @@ def _build_task(task_id: TaskId, stored: StoredTask, fixed: _FixedFields) -> Tas
         input=fixed.input,
         is_in_competition=fixed.is_in_competition,
         kind=fixed.kind,
+        champion_index=fixed.champion_index,
     )

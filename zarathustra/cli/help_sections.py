@@ -32,7 +32,7 @@ COMMANDS: Final[Mapping[str, Sections]] = {
         "Set up step by step, without init": "keygen fund register set-gateway seal export-env",
         "Manage stake and fees": "top-up claim unjail",
         "Use restaked stake": "back read-backing share-fees slash-backing",
-        "Replace a key or a server": "rotate export-votes import-votes",
+        "Replace a key or a server": "rotate publish-key export-votes import-votes",
         "Leave the network": "deregister withdraw-stake release-slot",
     },
     "project": {

@@ -48,6 +48,7 @@ EXTENSION: Final = GasUse(160_000, slots=4)
 RELAYER_DUTIES: Final = GasUse(950_000, slots=70)
 
 OPERATOR: Final = GasUse(380_000, slots=10)  # its registration, with a token's approval
+OPERATOR_KEY: Final = GasUse(90_000, slots=2)  # publishing its key for sealed models
 RESTAKING: Final = GasUse(1_000_000, slots=36)  # all transactions of `restake`, beside 127 restaked operators
 CERTIFICATE: Final = GasUse(290_000, slots=3)  # a typical one, for monitoring; it limits no transaction
 KEEPER_CALL: Final = GasUse(190_000, slots=6)

@@ -218,6 +218,12 @@ class Reason(Enum):
         "fee below the operator's least",
         "The evaluation fee is lower than MIN_FEE or MIN_TOKEN_FEES, so this performer leaves its attempt out.",
     )
+    NOT_RECIPIENT = _task(
+        "not_recipient",
+        "model not sealed for this operator",
+        "The model was sealed before this operator joined, changed its signing key or published its key for sealed "
+        "models, so it abstains. `zarathustra operator doctor` checks that key.",
+    )
     NOT_ENABLED = _task(
         "not_enabled",
         "format not enabled",

@@ -2,15 +2,28 @@
 
 from collections.abc import Mapping
 from dataclasses import dataclass
+from enum import Enum, auto
 from functools import cached_property
 from typing import Final
 
+from zarathustra.core.project import KEY_BLOCKS, Offer
 from zarathustra.core.quorum import MIN_QUORUM_BPS, is_approved
 from zarathustra.core.task import OperatorSet
-from zarathustra.core.types import Address, BlockNumber, Bps, EcdsaSignature, OperatorId, ProjectId, SetVersion
+from zarathustra.core.types import (
+    Address,
+    BlockNumber,
+    Bps,
+    EcdsaSignature,
+    OperatorId,
+    ProjectId,
+    SetVersion,
+    SubmissionIndex,
+)
 
 KEY_BYTES: Final = 32
 RECIPIENT_BLOCKS: Final = 7_200  # how old a file's list of recipients may be at its offer
+# No key is sent this close to its deadline: the owner could front-run it with `undoWin`, and keep the model.
+LATE_KEY_BLOCKS: Final = 100
 
 
 @dataclass(frozen=True)
@@ -20,6 +33,45 @@ class Seller:
     market: Address
     project_id: ProjectId
     contributor: Address
+
+
+@dataclass(frozen=True)
+class Seal:
+    """What the chain says about a sealed submission. Its file's header must agree."""
+
+    seller: Seller
+    offer: Offer
+
+
+class PreviousKey(Enum):
+    """Whether the champion that a winner has beaten is public. The market takes keys in the order of the wins."""
+
+    PUBLIC = auto()
+    AWAITED = auto()
+    NEVER = auto()  # that win was undone
+
+
+@dataclass(frozen=True)
+class KeylessWin:
+    """A sealed model that has won and awaits its key, as of block `read_at`."""
+
+    project_id: ProjectId
+    index: SubmissionIndex
+    key_hash: bytes
+    won_at: BlockNumber
+    previous_index: SubmissionIndex
+    previous_key: PreviousKey
+    read_at: BlockNumber
+
+    def is_publishable(self, *, confirmations: int) -> bool:
+        """Return whether sending the key now gets the model paid for. Even a call that reverts gives the key away."""
+        is_in_time = confirmations <= self.read_at - self.won_at < KEY_BLOCKS - LATE_KEY_BLOCKS
+        return is_in_time and self.previous_key is PreviousKey.PUBLIC
+
+    @property
+    def is_undoable(self) -> bool:
+        is_overdue = self.previous_key is PreviousKey.PUBLIC and self.read_at >= self.won_at + KEY_BLOCKS
+        return is_overdue or self.previous_key is PreviousKey.NEVER
 
 
 @dataclass(frozen=True)

@@ -10,7 +10,7 @@ The deadline is the first block that belongs to no attempt.
 """
 
 from collections.abc import Iterable, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from enum import IntEnum
 from functools import cached_property
 from itertools import repeat
@@ -71,6 +71,7 @@ class Task:
     input: TaskInput
     is_in_competition: bool = False
     kind: TaskKind = TaskKind.OTHER
+    champion_index: SubmissionIndex = field(default=SubmissionIndex(0))  # when the task opened
 
     def __post_init__(self) -> None:
         validate_length("task_id", self.task_id, 32)

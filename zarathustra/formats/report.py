@@ -25,16 +25,19 @@ from zarathustra.wire.evaluator import EvaluateResult
 
 FORMAT = "report/1"
 WORST_HALF_FORMAT = "report/2"  # its scores are not the means of its rounds, so earlier releases must abstain
+SEALED_FORMAT = "report/3"  # without rounds and `detail`, into which an evaluator could write a secret model
 ZERO = Micro(0)
 JACKKNIFE, LIMITED, APPROXIMATE, ROBUST, PLAIN = BOUNDS = ("jackknife", "limited", "approximate", "robust", "plain")
 WORST_HALF = "worst-half"
 CONFIDENCE_BOUND = "confidenceBound"  # only with a PLAIN gain
 _ANY_FORMAT = re.compile("report/[1-9][0-9]*")
 
-REPORT_KEYS = (
+SEALED_KEYS = (
     "format", "taskId", "inputHash", "code", "reason", "championScore", "challengerScore", "gainLowerBound",
-    "bound", "championRounds", "challengerRounds", "engine",
+    "bound", "engine",
 )  # fmt: skip
+ROUND_KEYS = ("championRounds", "challengerRounds")
+REPORT_KEYS = (*SEALED_KEYS, *ROUND_KEYS)
 
 
 @dataclass(frozen=True)
@@ -50,8 +53,8 @@ def unavailable_result() -> EvaluateResult:
     return EvaluateResult(Code.UNAVAILABLE, Reason.UNAVAILABLE, (), ())
 
 
-def conclude(result: EvaluateResult, *, task_id: TaskId, input_hash: bytes) -> Conclusion:
-    """Compute the scores to sign and the report to publish for an evaluation result."""
+def conclude(result: EvaluateResult, *, task_id: TaskId, input_hash: bytes, is_sealed: bool = False) -> Conclusion:
+    """Compute the scores to sign and the report to publish. `is_sealed` says that either model was offered sealed."""
     validate_length("task_id", task_id, 32)
     validate_length("input_hash", input_hash, 32)
     scores = compute_scores(result)
@@ -73,6 +76,8 @@ def conclude(result: EvaluateResult, *, task_id: TaskId, input_hash: bytes) -> C
         document[CONFIDENCE_BOUND] = scores.confidence_bound
     if result.detail:
         document["detail"] = result.detail
+    if is_sealed:
+        document = {key: document[key] for key in SEALED_KEYS} | {"format": SEALED_FORMAT}
     return Conclusion(scores, _encode(document))
 
 
@@ -119,15 +124,16 @@ def get_bound_label(gain: Gain | None) -> str:
 def check_report(report: bytes, evaluation: Evaluation) -> None:
     """Raise Invalid(REPORT_MISMATCH) unless `report` is canonical and matches `evaluation`.
 
-    The round scores must average to the stated means. Only the attester's own evaluation can show whether they are
+    Any round scores must average to the stated means. Only the attester's own evaluation can show whether they are
     correct. Extra fields are allowed, so that an honest performer on a newer release is not rejected. Raises
     Unknown(BAD_FORMAT) for a newer version of the format.
     """
     document = _parse(report)
     _require(_encode(document) == report, "report is not canonical")
 
+    is_sealed = document["format"] == SEALED_FORMAT
     expected = {
-        "format": _get_format(document["bound"]),
+        "format": SEALED_FORMAT if is_sealed else _get_format(document["bound"]),
         "taskId": "0x" + evaluation.task_id.hex(),
         "inputHash": "0x" + evaluation.input_hash.hex(),
         "code": int(evaluation.code),
@@ -139,7 +145,9 @@ def check_report(report: bytes, evaluation: Evaluation) -> None:
         _require(document[name] == value and type(document[name]) is type(value), f"report states a different {name}")
     _require((document["reason"] == "") == (evaluation.code == Code.VALID), "report's reason and code differ")
     _require((document["bound"] != "") == (evaluation.code == Code.VALID), "report's bound and code differ")
-    if document["bound"] == WORST_HALF:
+    if is_sealed:
+        _require(document.keys().isdisjoint((*ROUND_KEYS, "detail")), "a sealed model's report has rounds or a detail")
+    elif document["bound"] == WORST_HALF:
         _check_worst_half(document, evaluation)
     elif evaluation.code == Code.VALID:
         champion = _check_rounds(document["championRounds"], evaluation.champion_score)
@@ -195,7 +203,7 @@ def find_standard_error(report: bytes) -> Micro | None:
     Raises Invalid if the file is no report.
     """
     document = _parse(report)
-    if document["bound"] != WORST_HALF:
+    if document["bound"] != WORST_HALF or document["format"] == SEALED_FORMAT:
         return None
     rounds = _parse_rounds(document["challengerRounds"])
     _require(max(map(abs, rounds)) <= MAX_SCORE_MICRO, "report's rounds are out of range")
@@ -214,8 +222,9 @@ def _parse(report: bytes) -> dict[str, object]:
     try:
         document = parse_object(report, max_bytes=MAX_REPORT_BYTES)
         name = str(document.get("format"))
-        if name in (FORMAT, WORST_HALF_FORMAT) or not _ANY_FORMAT.fullmatch(name):
-            validate_keys(document, "report", required=REPORT_KEYS, optional=document)
+        if name in (FORMAT, WORST_HALF_FORMAT, SEALED_FORMAT) or not _ANY_FORMAT.fullmatch(name):
+            required = SEALED_KEYS if name == SEALED_FORMAT else REPORT_KEYS
+            validate_keys(document, "report", required=required, optional=document)
             return document
     except Invalid as error:
         raise Invalid(Reason.REPORT_MISMATCH, "parse report", cause=error.message) from error

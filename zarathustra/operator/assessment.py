@@ -34,10 +34,12 @@ from zarathustra.formats.parameters import (
     compute_max_test_set_bytes,
 )
 from zarathustra.formats.report import conclude, unavailable_result
+from zarathustra.formats.sealed_model import MAX_OVERHEAD_BYTES
 from zarathustra.formats.versions import JSON_FORMATS, KNOWN_FORMATS, find_format
 from zarathustra.operator.evaluator_client import EvaluatorClient
 from zarathustra.operator.file_cache import FileCache
 from zarathustra.operator.priority import get_priority
+from zarathustra.operator.sealed_models import OPENING_COPIES, SealedFile, SealedModels
 from zarathustra.runtime.rate_limits.fair_semaphore import FairSemaphore
 from zarathustra.store.cid import choose_data
 from zarathustra.store.port import ArtefactSource
@@ -113,6 +115,7 @@ class Assessor:
         evaluate: Evaluate,
         *,
         cache: EvaluatorClient | None = None,
+        sealed: SealedModels | None = None,
         count_workers: Callable[[], int] = lambda: 1,
         busy_seconds: float = BUSY_SECONDS,
         draw: Callable[[], float] = random.random,
@@ -123,12 +126,14 @@ class Assessor:
         per priority, and the lowest priority gets only one. `busy_seconds` is the retry delay for a busy evaluator that
         sends no Retry-After. `draw` returns a random number between 0 and 1, for jitter.
 
-        With `cache`, the large files that this evaluator service already has are neither loaded nor sent.
+        With `cache`, the large files that this evaluator service already has are neither loaded nor sent. Without
+        `sealed`, every model counts as plain, so a service must pass it.
         """
         self._artefacts = artefacts
         self._named_files = FileCache(artefacts)
         self._evaluate = evaluate
         self._cache = cache
+        self._sealed = sealed
         self._busy_seconds = busy_seconds
         self._draw = draw
         self._memory = FairSemaphore(MAX_HELD_BYTES)
@@ -145,8 +150,8 @@ class Assessor:
         Raises:
             Retry: An artefact or the evaluator service is unreachable, or the evaluation exceeds this machine's limits
                 (one of `LASTING_REASONS`). The latter is cached, so the same input fails again immediately. Also
-                raised instead of EVALUATOR_FAILED for a claim whose test set has passed its check, and for the format
-                of a later release.
+                raised instead of EVALUATOR_FAILED for a claim whose test set has passed its check, for the format of a
+                later release, and for a sealed model whose key we lack (NOT_RECIPIENT or NO_KEY).
             Invalid: The evaluator service rejects the request.
             ChallengerAbsent: No node has the challenger's weights. With `gives_up_on_challenger`, the result has
                 the code UNAVAILABLE instead.
@@ -154,9 +159,9 @@ class Assessor:
         key = input_hash(task.input_root, seed)
         if key in self._unfinished:
             raise Retry(self._unfinished[key], "this machine did not finish the evaluation before")
-        files = _TaskFiles()
+        files = _TaskFiles(sealed=await self._sealed.find(task) if self._sealed else {})
         try:
-            files = await self._download_and_measure(task)
+            files = await self._download_and_measure(task, files.sealed)
             result = await self._evaluate_task(task, seed, files, gives_up_on_challenger)
         except _EarlyResult as end:
             result = end.result
@@ -167,7 +172,7 @@ class Assessor:
         if task.kind is TaskKind.CLAIM and result.code is Code.EVALUATOR_FAILED:
             # The same files passed the check, so the fault is not the entrant's, who would lose its bond.
             raise Retry(Reason.BAD_EVALUATOR, "the baseline fails on a test set that passed its check")
-        conclusion = conclude(result, task_id=task.task_id, input_hash=key)
+        conclusion = conclude(result, task_id=task.task_id, input_hash=key, is_sealed=bool(files.sealed))
         # A worker's malformed response is CRASH.
         is_reproducible = files.is_reproducible and result.reason not in MACHINE_REASONS
         return Assessment(
@@ -180,7 +185,7 @@ class Assessor:
             max_bytes=files.list_limits(task),
         )
 
-    async def _download_and_measure(self, task: Task) -> "_TaskFiles":
+    async def _download_and_measure(self, task: Task, sealed: Mapping[str, SealedFile]) -> "_TaskFiles":
         """Have our IPFS node download the task's files, and return their sizes.
 
         The contents are not kept, because many tasks may be waiting for memory.
@@ -191,8 +196,8 @@ class Assessor:
         max_bytes, max_base_bytes, max_test_set_bytes, has_exact_engine = _read_architecture_limits(architecture)
         # The model's limit counts too, or an owner could declare more than this service's memory holds.
         max_data_bytes = min(find_test_set_limit(evaluator), max_test_set_bytes) if task.input.data else MAX_DATA_BYTES
-        parameters = dict.fromkeys((task.input.challenger_cid, task.input.champion_cid))  # the same file for a baseline
-        sizes = {cid: await self._download_to_node(cid, max_bytes) for cid in parameters}
+        weights = _list_weights_limits(task, max_bytes, sealed)
+        sizes = {cid: await self._download_to_node(cid, limit) for cid, limit in weights.items()}
         for cid, most in ((base_cid, max_base_bytes), (data_cid, max_data_bytes)):
             if cid is not None:
                 sizes[cid] = self._named_files.get_size(cid) or await self._download_to_node(cid, most)
@@ -201,7 +206,7 @@ class Assessor:
         sizes |= {task.input.architecture_cid: len(architecture), task.input.evaluator_cid: len(evaluator)}
         is_reproducible = has_exact_engine and find_format(evaluator) in JSON_FORMATS
         limits = max_bytes, max_base_bytes, max_data_bytes
-        return _TaskFiles(base_cid, data_cid, sizes, *limits, is_reproducible)
+        return _TaskFiles(base_cid, data_cid, sizes, *limits, is_reproducible, sealed)
 
     async def _fetch_architecture_and_evaluator(self, task: Task) -> tuple[bytes, bytes]:
         fetch = self._artefacts.fetch
@@ -214,11 +219,13 @@ class Assessor:
         given = task.input
         cids = given.architecture_cid, given.evaluator_cid, given.champion_cid, given.challenger_cid
         sizes = [files.sizes[cid] for cid in (*cids, *files.named_cids)]  # a file that is used twice is held twice
-        held_bytes = sum(size for size in sizes if isinstance(size, int))
+        largest_sealed = max((files.get_size(file.cid) for file in files.sealed.values()), default=0)
+        held_bytes = sum(size for size in sizes if isinstance(size, int)) + OPENING_COPIES * largest_sealed
         load = partial(self._load_request, task, seed, files, gives_up)
         async with self._reserve(held_bytes, task.project_id) as take_turn:
             cache, large_files = self._cache, files.list_large(task)
-            if cache and large_files and (cached := await cache.find_cached(large_files)) is not None:
+            names = self._name_in_cache(large_files, files)
+            if cache and large_files and (cached := await cache.find_cached(names)) is not None:
                 evaluate = partial(cache.evaluate_cached, omitted=cached)
                 try:
                     return await self._evaluate_in_turn(evaluate, await load(omitted=cached), take_turn)
@@ -226,6 +233,14 @@ class Assessor:
                     if error.reason is not Reason.NOT_FOUND:
                         raise
             return await self._evaluate_in_turn(self._evaluate, await load(omitted=()), take_turn)
+
+    def _name_in_cache(self, large_files: Mapping[str, Cid], files: "_TaskFiles") -> dict[str, Cid]:
+        """Return the CIDs under which the evaluator service may have these files. It sees only plain models."""
+        named = {name: cid for name, cid in large_files.items() if name not in files.sealed}
+        for name, file in files.sealed.items():
+            if self._sealed and name in large_files and (plain_cid := self._sealed.get_plain_cid(file)):
+                named[name] = plain_cid
+        return named
 
     async def _load_request(
         self, task: Task, seed: Seed, files: "_TaskFiles", gives_up: bool, *, omitted: Container[str]
@@ -237,9 +252,13 @@ class Assessor:
 
             A file that was missing then is not tried again, because no memory was reserved for it.
             """
-            if isinstance(absence := files.sizes[cid], Retry):
-                raise absence
-            return b"" if name in omitted else await self._artefacts.fetch(cid, max_bytes=files.max_bytes)
+            if isinstance(size := files.sizes[cid], Retry):
+                raise size
+            if self._sealed is None or (file := files.sealed.get(name)) is None:
+                return b"" if name in omitted else await self._artefacts.fetch(cid, max_bytes=files.max_bytes)
+            # A cached model is checked too, or a copy of its file would be valid for another seller.
+            key = await self._sealed.unlock(file, size=size, max_bytes=files.max_bytes)
+            return b"" if name in omitted else await self._sealed.open(file, key, max_bytes=files.max_bytes)
 
         async def fetch_named(name: str, cid: Cid | None, max_bytes: int) -> bytes:
             return b"" if name in omitted else await self._named_files.fetch(cid, max_bytes=max_bytes)
@@ -332,20 +351,26 @@ class Assessor:
 class _TaskFiles:
     """What is known about a task's files before they are loaded: their sizes, download errors and size limits.
 
-    `base_cid` identifies the base model and `data_cid` the data set, if the task has them.
+    `base_cid` identifies the base model and `data_cid` the data set, if the task has them. `sealed` has the
+    sealed models by their field in a request.
     """
 
     base_cid: Cid | None = None
     data_cid: Cid | None = None
     sizes: Mapping[Cid, int | Retry] = field(default_factory=dict)
-    max_bytes: int = MAX_PARAMETERS_BYTES  # for the weights
+    max_bytes: int = MAX_PARAMETERS_BYTES  # for plain weights
     max_base_bytes: int = MAX_DATA_BYTES
     max_data_bytes: int = MAX_DATA_BYTES
     is_reproducible: bool = False
+    sealed: Mapping[str, SealedFile] = field(default_factory=dict)
 
     @property
     def named_cids(self) -> tuple[Cid, ...]:
         return tuple(filter(None, (self.base_cid, self.data_cid)))
+
+    def get_size(self, cid: Cid) -> int:
+        """Return a file's size, or 0 if it is missing or invalid."""
+        return size if isinstance(size := self.sizes.get(cid), int) else 0
 
     def list_large(self, task: Task) -> dict[str, Cid]:
         """Return the files that are worth caching, by their field in a request.
@@ -355,19 +380,32 @@ class _TaskFiles:
         fields = {
             "base": (self.base_cid, self.max_base_bytes),
             "data": (self.data_cid, self.max_data_bytes),
-            "champion": (task.input.champion_cid, self.max_bytes),
-            "challenger": (task.input.challenger_cid, self.max_bytes),
+            "champion": (task.input.champion_cid, _get_weights_limit("champion", self.max_bytes, self.sealed)),
+            "challenger": (task.input.challenger_cid, _get_weights_limit("challenger", self.max_bytes, self.sealed)),
         }
-        sizes = {cid: size for cid, size in self.sizes.items() if isinstance(size, int)}
         return {
-            name: cid for name, (cid, limit) in fields.items() if cid and MIN_CACHED_BYTES <= sizes.get(cid, 0) <= limit
+            name: cid
+            for name, (cid, limit) in fields.items()
+            if cid and MIN_CACHED_BYTES <= self.get_size(cid) <= limit
         }
 
     def list_limits(self, task: Task) -> dict[Cid, int]:
         """Return the size limit of each weights file, base model and data set."""
-        weights = dict.fromkeys((task.input.challenger_cid, task.input.champion_cid), self.max_bytes)
+        weights = _list_weights_limits(task, self.max_bytes, self.sealed)
         named = ((self.base_cid, self.max_base_bytes), (self.data_cid, self.max_data_bytes))
         return weights | {cid: limit for cid, limit in named if cid is not None}
+
+
+def _get_weights_limit(name: str, max_bytes: int, sealed: Container[str]) -> int:
+    return max_bytes + MAX_OVERHEAD_BYTES if name in sealed else max_bytes
+
+
+def _list_weights_limits(task: Task, max_bytes: int, sealed: Container[str]) -> dict[Cid, int]:
+    """Return the size limits of a task's weights files. If both are one file, the champion's limit applies."""
+    return {
+        task.input.challenger_cid: _get_weights_limit("challenger", max_bytes, sealed),
+        task.input.champion_cid: _get_weights_limit("champion", max_bytes, sealed),
+    }
 
 
 def _find_data_cid(evaluator: bytes, digest: bytes) -> Cid | None:

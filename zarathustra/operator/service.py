@@ -15,10 +15,12 @@ from zarathustra.bus.topics import group_name
 from zarathustra.core.digests import Domain
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import OperatorId, Topic
+from zarathustra.formats.sealed_model import derive_operator_key
 from zarathustra.operator.assessment import Assess, Assessor
 from zarathustra.operator.chain_state.seeds import SeedDeriver
 from zarathustra.operator.evaluator_client import EvaluatorClient
 from zarathustra.operator.own_gateway import OwnGateway
+from zarathustra.operator.sealed_models import SealedModels
 from zarathustra.operator.status.membership import log_membership
 from zarathustra.operator.wiring import OperatorChain, OperatorSettings, follow_chain, open_chain
 from zarathustra.runtime.consumer_loop.bounds import ConsumerLoopSettings
@@ -28,6 +30,7 @@ from zarathustra.runtime.lifecycle import Job, Runtime, serve
 from zarathustra.runtime.probes import Probe, probe_bus, run_probe_loop
 from zarathustra.runtime.settings import setting
 from zarathustra.runtime.web.node_api import serve_node_api
+from zarathustra.signing.keys import EcdsaSecretKey
 from zarathustra.signing.signer import LocalSigner
 from zarathustra.store.endpoints import list_endpoints
 from zarathustra.store.fetch import Fetcher
@@ -40,7 +43,10 @@ from zarathustra.store.writer import Writer
 class TaskServiceSettings(OperatorSettings):
     """Settings shared by the performer and validator services."""
 
-    confirmations: int = setting("confirmations that the seed block needs before it is used; at least 1", default=2)
+    confirmations: int = setting(
+        "confirmations that a seed block needs before it is used, and a win before its key is published; at least 1",
+        default=2,
+    )
     ipfs_api_url: str = setting("the operator's own IPFS node or content store, `http://host:port`")
     ipfs_gateway_urls: tuple[str, ...] = setting("trustless IPFS gateways to use as fallbacks", default=())
     gateway_url: str | None = setting(
@@ -53,13 +59,16 @@ class TaskServiceSettings(OperatorSettings):
     web_api_listen: str | None = setting("address of the AVS WebAPI, whose requests run evaluations", default=None)
 
 
-class HasOperatorId(Protocol):
+class HasSigningKey(Protocol):
     @property
     def operator_id(self) -> OperatorId: ...
 
+    @property
+    def signing_key(self) -> EcdsaSecretKey: ...
+
 
 S = TypeVar("S", bound=TaskServiceSettings)
-K = TypeVar("K", bound=HasOperatorId)
+K = TypeVar("K", bound=HasSigningKey)
 
 
 @dataclass(frozen=True)
@@ -109,6 +118,7 @@ async def run_role(
             artefacts,
             evaluator.evaluate,
             cache=evaluator,
+            sealed=SealedModels(artefacts, chain.reader, derive_operator_key(signer.signing_key.reveal())),
             count_workers=lambda: evaluator.workers,
             draw=runtime.random.random,
         )

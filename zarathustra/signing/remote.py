@@ -21,6 +21,7 @@ from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Attempt, BlsPublicKey, BlsSignature, EcdsaSignature, Evaluation, OperatorId, TaskId
 from zarathustra.core.vote import Vote
 from zarathustra.signing.address import Certificates, SignerAddress, parse_address
+from zarathustra.signing.keys import EcdsaSecretKey
 from zarathustra.signing.signer import EcdsaSigner
 from zarathustra.system.http_client import HttpClient, HttpError, Response, Timeouts
 from zarathustra.wire.votes import decode_vote, encode_choice, encode_key
@@ -62,6 +63,10 @@ class RemoteSigner:
     @property
     def operator_id(self) -> OperatorId:
         return self._records.operator_id
+
+    @property
+    def signing_key(self) -> EcdsaSecretKey:
+        return self._records.signing_key
 
     async def sign_vote(self, vote: Vote, input_hash: bytes) -> BlsSignature:
         """Have the remote signer sign a vote. Raises Retry(SIGNER_UNREACHABLE), or the signer's own error."""

@@ -70,6 +70,11 @@ class EcdsaSigner:
     def operator_id(self) -> OperatorId:
         return self._operator_id
 
+    @property
+    def signing_key(self) -> EcdsaSecretKey:
+        """The ECDSA key, from which the operator's key for sealed models is derived."""
+        return self._key
+
     def sign_evaluation(self, evaluation: Evaluation) -> EcdsaSignature:
         if evaluation.performer != self._operator_id:
             raise Invalid(Reason.WRONG_PERFORMER, "the evaluation is another operator's")
@@ -108,6 +113,10 @@ class LocalSigner:
     @property
     def operator_id(self) -> OperatorId:
         return self._records.operator_id
+
+    @property
+    def signing_key(self) -> EcdsaSecretKey:
+        return self._records.signing_key
 
     @property
     def public_key(self) -> BlsPublicKey:

@@ -13,7 +13,7 @@ from typing import Any, Final
 
 from zarathustra.store.block_requests import BlockRequest, BlockSource, Failure
 from zarathustra.store.cid import BlockId
-from zarathustra.store.unixfs import FileReader
+from zarathustra.store.unixfs import FileReader, Walk
 from zarathustra.system.loop_clock import get_time
 from zarathustra.system.tasks import cancel_all
 
@@ -57,6 +57,20 @@ async def read_blocks(
     finally:
         await cancel_all(running.values())
     return True
+
+
+async def read_start(
+    root: BlockId, fetch_block: Callable[[BlockId], Awaitable[bytes]], *, length: int, max_bytes: int
+) -> bytes:
+    """Return a file's first `length` bytes, reading only their blocks. Raises Invalid, and `fetch_block`'s errors."""
+    walk, start = Walk(root, max_bytes=max_bytes), bytearray()
+    stack = [walk.root]
+    while stack and len(start) < length:
+        position = stack.pop()
+        opened = walk.open(position, await fetch_block(position.block_id))
+        start += opened.data
+        stack.extend(reversed(opened.children))
+    return bytes(start[:length])
 
 
 @dataclass

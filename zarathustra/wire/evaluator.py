@@ -49,8 +49,8 @@ class EvaluateRequest:
     input_hash: bytes  # 32 bytes; identifies the evaluation in logs
     architecture: bytes
     evaluator: bytes
-    champion: bytes
-    challenger: bytes
+    champion: bytes = field(repr=False)  # either model may be secret
+    challenger: bytes = field(repr=False)
     seed: Seed
     rounds: int
     k: int  # number of the project's earlier evaluated challengers; each one makes the confidence bound stricter

@@ -24,7 +24,7 @@ from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.messages import CertificateIssued, ConflictFound
 from zarathustra.core.project import FIRST_MARKET, KEY_BLOCKS, Offer, ProjectStatus, RewardRule, market_of
 from zarathustra.core.reasons import Reason
-from zarathustra.core.sealing import PublishedKey, Recipients, Roster, Seller, SignedKey, Tenure
+from zarathustra.core.sealing import PublishedKey, Recipients, Roster, Seal, Seller, SignedKey, Tenure
 from zarathustra.core.task import Operator, OperatorSet, Task, TaskStatus, effective_attempt, performer_of
 from zarathustra.core.types import (
     ZERO_ADDRESS,
@@ -33,6 +33,7 @@ from zarathustra.core.types import (
     BlockHash,
     BlockNumber,
     Bps,
+    Cid,
     Micro,
     OperatorId,
     ProjectId,
@@ -80,7 +81,6 @@ class FakeChain:
         self.markets = {FIRST_MARKET}  # in the reader's deployment file
         self.offers: dict[tuple[ProjectId, SubmissionIndex], Offer] = {}  # other submissions are plain
         self.keyless_wins: dict[tuple[ProjectId, SubmissionIndex], BlockNumber] = {}  # with the block of the win
-        self.champions: dict[TaskId, SubmissionIndex] = {}  # other tasks have the baseline as their champion
         self.operator_keys: dict[OperatorId, PublishedKey] = {}
         self.postings: dict[Vote, Posting] = {}
         self.slashed: set[tuple[TaskId, OperatorId]] = set()  # for conflicting votes
@@ -227,17 +227,10 @@ class FakeChain:
         self._check_reachable()
         return self.postings.get(vote)
 
-    async def fetch_champion_index(self, task: Task) -> SubmissionIndex:
+    async def fetch_seal(self, project_id: ProjectId, index: SubmissionIndex, _cid: Cid) -> Seal | None:
         self._check_reachable()
-        return self.champions.get(task.task_id, SubmissionIndex(0))
-
-    async def fetch_offer(self, project_id: ProjectId, index: SubmissionIndex) -> Offer | None:
-        self._check_reachable()
-        return self.offers.get((project_id, index))
-
-    async def fetch_seller(self, project_id: ProjectId, index: SubmissionIndex) -> Seller:
-        self._check_reachable()
-        return Seller(DEPLOYMENT.model_submission, project_id, CONTRIBUTOR)
+        offer = self.offers.get((project_id, index))
+        return offer and Seal(Seller(DEPLOYMENT.model_submission, project_id, CONTRIBUTOR), offer)
 
     async def fetch_were_recipients(self, recipients: Recipients, offered_at: BlockNumber) -> bool:
         self._check_reachable()

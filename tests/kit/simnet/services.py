@@ -11,7 +11,7 @@ from typing import Any, Final
 from services.aggregator.fold_loop import FoldLoop
 from services.aggregator.settings import Settings as AggregatorSettings
 from services.aggregator.stream import SOURCES
-from services.aggregator.wiring import POSTER, build_fold_ports, build_poster, build_task_cache
+from services.aggregator.wiring import POSTER, build_fold_ports, build_sending_jobs, build_task_cache
 from services.indexer import wiring as indexer
 from services.indexer.settings import Settings as IndexerSettings
 from services.notifier import wiring as notifier
@@ -32,8 +32,10 @@ from zarathustra.chain.reader import ChainTaskReader
 from zarathustra.core.competition import TaskKind
 from zarathustra.core.task import Task
 from zarathustra.core.types import TaskId, Topic
+from zarathustra.formats.sealed_model import derive_operator_key
 from zarathustra.formats.versions import OPT_IN_FORMATS
 from zarathustra.operator.assessment import Assess, Assessor
+from zarathustra.operator.sealed_models import SealedModels
 from zarathustra.operator.service import assemble
 from zarathustra.operator.wiring import OperatorChain, OperatorSettings, build_chain, follow_chain, load_operator_key
 from zarathustra.runtime.lifecycle import Job
@@ -154,7 +156,7 @@ def build_aggregator(operator: Operator) -> RunService:
                 "clock": lambda: follow_chain(chain, runtime),
                 "fold": lambda: run_over_dict(fold, consumer, runtime.stop),
                 "timer": lambda: fold.run_timer(chain.clock, runtime.stop),
-                "poster": build_poster(settings, runtime, chain, cache, bus, key),
+                **build_sending_jobs(settings, runtime, chain, cache, bus, key),
             }
             await runtime.run_jobs(jobs)
 
@@ -163,7 +165,8 @@ def build_aggregator(operator: Operator) -> RunService:
 
 def build_assess(net: Simnet, operator: Operator) -> Assess:
     """Build the honest assessment, on the operator's own store."""
-    return Assessor(net.stores[operator.number], evaluator.evaluate).assess
+    store, own = net.stores[operator.number], derive_operator_key(operator.signing.reveal())
+    return Assessor(store, evaluator.evaluate, sealed=SealedModels(store, net.reader, own)).assess
 
 
 def _operator_settings(net: Simnet, operator: Operator) -> dict[str, Any]:

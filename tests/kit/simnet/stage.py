@@ -21,7 +21,12 @@ from zarathustra.chain.deployments.deploy import DeploymentParameters, deploy
 from zarathustra.chain.nodes.rpc import Call, HttpRpc, Rpc
 from zarathustra.chain.port import Deployment
 from zarathustra.core.types import Address, OperatorId, Wei
-from zarathustra.sdk.operators.transactions import consent_to_owner, register_operator, seal_operator_set
+from zarathustra.sdk.operators.transactions import (
+    consent_to_owner,
+    publish_operator_key,
+    register_operator,
+    seal_operator_set,
+)
 from zarathustra.signing.backends import FAST, load_backend
 from zarathustra.signing.ecdsa import compute_address
 from zarathustra.signing.keys import BlsSecretKey, EcdsaSecretKey
@@ -195,6 +200,7 @@ async def _register(rpc: Rpc, deployment: Deployment, operators: Sequence[Operat
             rewards_receiver=Address(operator.operator_id),
             stake=STAKE,
         )
+        await publish_operator_key(client, operator.signing)
     await seal_operator_set(client)
 
 

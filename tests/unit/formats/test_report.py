@@ -68,6 +68,20 @@ def test_report_is_always_canonically_encoded() -> None:
         assert concluded(result).report == edit(concluded(result).report)
 
 
+@pytest.mark.parametrize("result", [VALID, replace(INVALID, detail="weights: 0.25 0.5")])
+@pytest.mark.parametrize("key", ["championRounds", "challengerRounds", "detail"])
+def test_sealed_models_report_has_the_same_scores_but_no_rounds_or_detail(result: EvaluateResult, key: str) -> None:
+    sealed = conclude(result, task_id=TASK_ID, input_hash=INPUT_HASH, is_sealed=True)
+    assert sealed.scores == concluded(result).scores
+    assert key not in json.loads(sealed.report)
+    check_report(sealed.report, claimed(sealed))
+    for wrong in (edit(sealed.report, **{key: []}), edit(sealed.report, format="report/1", championRounds=[])):
+        with pytest.raises(Invalid, match=r"^report_mismatch:"):
+            check_report(wrong, claimed(sealed))
+    with pytest.raises(Invalid, match="different challengerScore"):
+        check_report(sealed.report, replace(claimed(sealed), challenger_score=Micro(1)))
+
+
 def test_report_says_where_the_evaluator_code_failed() -> None:
     conclusion = concluded(replace(INVALID, detail="line 3: ValueError"))
     assert json.loads(conclusion.report)["detail"] == "line 3: ValueError"
@@ -116,7 +130,7 @@ def test_report_with_extra_fields_from_a_later_release_passes() -> None:
 
 def test_newer_report_format_is_unknown_rather_than_a_mismatch() -> None:
     with pytest.raises(Unknown, match=r"^bad_format:"):
-        check_report(b'{"format": "report/3"}', claimed(concluded(VALID)))
+        check_report(b'{"format": "report/4"}', claimed(concluded(VALID)))
 
 
 def edit(report: bytes, **changes: Any) -> bytes:

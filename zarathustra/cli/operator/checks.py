@@ -12,6 +12,7 @@ from dataclasses import dataclass
 from typing import Final
 
 from zarathustra.bus.kafka.access import BusAccess
+from zarathustra.chain.awaited_keys import KeylessWins
 from zarathustra.chain.calls import fetch_head
 from zarathustra.chain.deployments.addresses import format_address
 from zarathustra.chain.deployments.wiring import validate_deployment
@@ -20,6 +21,7 @@ from zarathustra.chain.events.search import EventSearch
 from zarathustra.chain.gas_budget import LOW_TASKS, MIN_TASKS, fetch_gas_prices
 from zarathustra.chain.nodes.answers import Refused
 from zarathustra.chain.nodes.rpc import WRONG_CHAIN, HttpRpc
+from zarathustra.chain.operator_keys import OperatorKeysReader
 from zarathustra.chain.standing import Standing, fetch_standing
 from zarathustra.chain.stored import OperatorStatus
 from zarathustra.cli.operator.restaking import describe_restaking
@@ -30,6 +32,7 @@ from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Address, OperatorId
 from zarathustra.formats.architecture import CPU
 from zarathustra.formats.engines import find_engine
+from zarathustra.formats.sealed_model import derive_operator_key
 from zarathustra.formats.versions import KNOWN_FORMATS
 from zarathustra.gateways.directory import Peer, exceeds_a_third
 from zarathustra.operator.evaluator_client import EvaluatorClient
@@ -46,6 +49,7 @@ from zarathustra.store.fetch import Fetcher
 MAX_HEAD_SECONDS: Final = 300  # same as the services' MAX_HEAD_SECONDS
 MAX_AHEAD_SECONDS: Final = 120  # deadlines count blocks; only logins and TLS certificates need the clock
 MIN_FREE_BYTES: Final = 1 << 30  # room for years of votes, and the aggregator's table
+MAX_KEYLESS_BLOCKS: Final = 300  # as for the alert WinnerKeyMissing; 100 keepers take 200 blocks for their turns
 ANSWER_SECONDS: Final = 10.0
 GAS_PER_TASK: Final = {"signing": CERTIFICATE, "keeper": KEEPER_CALL}  # in the order of `KeyFolder.gas_accounts`
 RECENTLY: Final = f"in the last {LOOKBACK_BLOCKS:,} blocks"
@@ -213,6 +217,32 @@ async def check_seat(setup: Setup) -> str:
     if seat.public_key != voting_key:
         raise Invalid(Reason.BAD_KEY, "the sealed set has a different voting key", public_key=seat.public_key.hex())
     return f"version {standing.set_version}, slot {seat.slot}"
+
+
+async def check_operator_key(setup: Setup) -> str:
+    """Check that contributors can seal models for this operator, and describe the other operators' keys."""
+    if setup.reader.deployment.operator_keys is None:
+        return "not used: no market of this network seals models"
+    keys = OperatorKeysReader(setup.reader.rpc, setup.reader.deployment)
+    if (published := await keys.fetch_key(setup.operator_id)) is None:
+        raise Invalid(Reason.NOT_RECIPIENT, "your key for sealed models is not published, so you abstain on them")
+    with _prerequisite(RESTORE_KEYS):
+        own = derive_operator_key(setup.keys.load_signing_key().reveal())
+    if published != own.public:
+        error = Invalid(Reason.BAD_KEY, "another key for sealed models is published for your signing address")
+        raise BrokenPrerequisite(error, "A published key cannot be changed. Run `zarathustra operator rotate`.")
+    roster = await keys.fetch_roster()
+    text = f"published; {len(roster.keys)} of {len(roster.operators.operators)} operators have one"
+    return text if roster.has_quorum() else f"{text}, which is too little stake for anybody to submit a sealed model"
+
+
+async def check_winner_keys(setup: Setup) -> str:
+    wins = await KeylessWins(setup.reader.rpc, setup.reader.deployment).fetch_all()
+    oldest = min(wins, key=lambda win: win.won_at, default=None)
+    if oldest is not None and (waited := oldest.read_at - oldest.won_at) > MAX_KEYLESS_BLOCKS:
+        winner = f"submission {oldest.index} of project {oldest.project_id}"
+        raise Retry(Reason.NO_KEY, f"{winner} won {waited} blocks ago, and nobody has published its key")
+    return "none is overdue"
 
 
 async def check_slashes(setup: Setup) -> str:
@@ -422,6 +452,12 @@ CHECKS: Final = (
         "Run `zarathustra operator seal` when the activation delay and the epoch are over.",
         (Reason.NOT_ACTIVE, Reason.BAD_KEY),
     ),
+    Check(
+        "operator key",
+        check_operator_key,
+        "Start your services with the network's current file, or run `zarathustra operator publish-key`.",
+        (Reason.NOT_RECIPIENT,),
+    ),
     Check("gas", check_gas, "Run `zarathustra operator fund`, or send ETH to the account.", (Reason.LOW_BALANCE,)),
     Check("kafka", check_kafka, CORRECT_KAFKA),
     Check(
@@ -457,5 +493,6 @@ CHECKS: Final = (
         "Fix the other problems first. This check passes after your next vote that counts.",
         (Reason.NOT_EARNING,),
     ),
+    Check("winners", check_winner_keys, "See docs/guides/runbooks.md#winnerkeymissing.", (Reason.NO_KEY,)),
     Check("backlog", check_backlog, NOT_CHECKED),
 )

@@ -1,4 +1,4 @@
-"""`zarathustra operator keygen`, `fund`, `rotate` and `export-env`: create, fund and configure an operator's keys."""
+"""`zarathustra operator keygen`, `fund`, `publish-key`, `rotate` and `export-env`: the commands for its keys."""
 
 import shlex
 from pathlib import Path
@@ -9,6 +9,7 @@ import click
 from zarathustra.chain.deployments.addresses import format_address
 from zarathustra.chain.deployments.deployment import dump_record
 from zarathustra.chain.nodes.quantities import format_data
+from zarathustra.chain.operator_keys import get_key_domain
 from zarathustra.chain.port import Receipt
 from zarathustra.chain.sending.flights import Transaction
 from zarathustra.cli.administrator.results import echo_receipt
@@ -30,7 +31,7 @@ from zarathustra.formats.opt_in import add_standard_formats
 from zarathustra.sdk.network.client import Client
 from zarathustra.sdk.network.config import NetworkFile
 from zarathustra.sdk.operators.key_folder import KeyFolder, create_keys
-from zarathustra.sdk.operators.transactions import rotate_signing_key
+from zarathustra.sdk.operators.transactions import publish_operator_key, rotate_signing_key
 from zarathustra.signing.backends import FAST, load_backend
 from zarathustra.signing.keystore import read_address
 
@@ -73,6 +74,23 @@ def fund(folder: Path, amount: Wei, as_json: bool, **options: Any) -> None:
         echo_command_result({"funded": accounts, "amount": amount}, rows, as_json=as_json)
 
 
+@click.command("publish-key")
+@click.argument("folder", type=FOLDER)
+@owner_options
+def publish_key(folder: Path, as_json: bool, **options: Any) -> None:
+    """Publish the key with which the operator whose keys are in FOLDER reads sealed models. Any account can pay.
+
+    `operator register`, `operator rotate` and the operator's services do this by themselves. Use this command if
+    `operator doctor` still reports a missing key.
+    """
+    keys = KeyFolder(folder)
+    get_key_domain(options["network"].record.deployment)  # explains a network file without the contract
+    signing_key, address = keys.load_signing_key(), Address(keys.operator_id)
+    receipt = run_with_account(lambda client: publish_operator_key(client, signing_key), **options)
+    rows = {"key for sealed models": f"{'published' if receipt else 'already published'} for {format_address(address)}"}
+    echo_command_result({"signing": address, "is_new": receipt is not None}, rows, as_json=as_json)
+
+
 @click.command()
 @click.argument("folder", type=FOLDER)
 @owner_options
@@ -80,7 +98,7 @@ def rotate(folder: Path, as_json: bool, **options: Any) -> None:
     """Replace the signing key of the operator whose keys are in FOLDER, starting with the next sealed set.
 
     The new key is written to FOLDER/signing-next.json. Send it ETH for gas. Once the next set is sealed, rename it to
-    signing.json and restart the services.
+    signing.json and restart the services. You abstain on models that were sealed for the old key.
     """
     keys = KeyFolder(folder)
     encoded_key = load_backend(FAST).g1_to_eip2537(keys.voting_key)

@@ -23,6 +23,7 @@ from zarathustra.cli.lazy import LazyCommands
             "claim": "zarathustra.cli.operator.stake:claim",
             "share-fees": "zarathustra.cli.operator.backing:share",
             "unjail": "zarathustra.cli.operator.stake:unjail",
+            "publish-key": "zarathustra.cli.operator.keys:publish_key",
             "rotate": "zarathustra.cli.operator.keys:rotate",
             "deregister": "zarathustra.cli.operator.stake:deregister",
             "withdraw-stake": "zarathustra.cli.operator.stake:withdraw_stake",

@@ -21,7 +21,7 @@ from zarathustra.core.types import Address, Slot, Wei
 from zarathustra.sdk.network.client import Client, Reader
 from zarathustra.sdk.operators.key_folder import KeyFolder
 from zarathustra.sdk.operators.restaking import RestakePlan, plan_restaking
-from zarathustra.sdk.operators.transactions import consent_to_owner, register_operator
+from zarathustra.sdk.operators.transactions import consent_to_owner, publish_operator_key, register_operator
 from zarathustra.signing.backends import FAST, load_backend
 
 CENT: Final = WEI_PER_ETHER // 100
@@ -63,6 +63,8 @@ async def fetch_costs(reader: Reader, record: DeploymentRecord, keys: KeyFolder,
     balances = {account: await reader.market.fetch_balance(account) for account in keys.gas_accounts}
     transfers = {account: Wei(gas - held) for account, held in balances.items() if held < gas and (is_new or not held)}
     registration = [gas_costs.OPERATOR] if is_new else []
+    if is_new and reader.deployment.operator_keys is not None:
+        registration.append(gas_costs.OPERATOR_KEY)
     uses = registration + [gas_costs.ETH_TRANSFER] * len(transfers)
     return Costs(stake if is_new else Wei(0), transfers, await fetch_max_cost(reader.rpc, *uses))
 
@@ -105,15 +107,18 @@ async def _fetch_registration_blockers(reader: Reader, record: DeploymentRecord,
 async def register_keys(
     client: Client, keys: KeyFolder, *, stake: Wei, stake_token: Address, rewards_receiver: Address | None = None
 ) -> Slot:
-    """Register the operator with these keys. Its fees go to `rewards_receiver`, by default the client's account."""
-    backend, voting_key = load_backend(FAST), keys.load_voting_key()
+    """Register the operator with these keys, and publish its key for sealed models.
+
+    Its fees go to `rewards_receiver`, by default the client's account.
+    """
+    backend, voting_key, signing_key = load_backend(FAST), keys.load_voting_key(), keys.load_signing_key()
     consent = consent_to_owner(
         client.reader.deployment,
-        keys.load_signing_key(),
+        signing_key,
         owner=client.address,
         bls_key_eip2537=backend.g1_to_eip2537(backend.public_key(voting_key)),
     )
-    return await register_operator(
+    slot = await register_operator(
         client,
         backend,
         bls_key=voting_key,
@@ -122,3 +127,5 @@ async def register_keys(
         stake=stake,
         stake_token=stake_token,
     )
+    await publish_operator_key(client, signing_key)  # after an interruption, the operator's services do this
+    return slot

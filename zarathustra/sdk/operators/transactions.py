@@ -1,20 +1,23 @@
-"""Operators' transactions: register, add stake, rotate keys, seal an operator set and claim fees."""
+"""Operators' transactions: register, add stake, publish and rotate keys, seal an operator set and claim fees."""
 
 from dataclasses import dataclass
 
 from zarathustra.chain.contracts import COIN, Registration
+from zarathustra.chain.operator_keys import OperatorKeysContract, get_key_domain
 from zarathustra.chain.port import Deployment, Receipt
 from zarathustra.chain.standing import Standing, fetch_standing
 from zarathustra.chain.stored import OperatorStatus
 from zarathustra.core.digests import Domain, consent_digest, key_hash, possession_digest
 from zarathustra.core.task import Operator
 from zarathustra.core.types import Address, EcdsaSignature, OperatorId, SetVersion, Slot, Wei
+from zarathustra.formats.sealed_model import derive_operator_key
 from zarathustra.sdk.accounts.payment_journal import Payment
 from zarathustra.sdk.accounts.payments import prepare_payment
 from zarathustra.sdk.network.client import Client, Reader
 from zarathustra.signing.bls import BlsBackend
 from zarathustra.signing.ecdsa import compute_address, sign_digest
 from zarathustra.signing.keys import BlsSecretKey, EcdsaSecretKey
+from zarathustra.signing.operator_key import sign_operator_key
 
 
 @dataclass(frozen=True)
@@ -65,6 +68,19 @@ async def register_operator(
     return await client.governance.register_operator(registration, value=value)
 
 
+async def publish_operator_key(client: Client, signing_key: EcdsaSecretKey) -> Receipt | None:
+    """Publish the key for sealed models that follows from an operator's signing key. Any account can pay.
+
+    Returns None if it is published already, or if the deployment has no contract for it.
+    """
+    deployment = client.reader.deployment
+    if deployment.operator_keys is None:
+        return None
+    public = derive_operator_key(signing_key.reveal()).public
+    signed = sign_operator_key(signing_key, get_key_domain(deployment), public)
+    return await OperatorKeysContract(client.sender, deployment).publish(signed)
+
+
 async def top_up_stake(
     client: Client, operator: OperatorId, amount: Wei, *, stake_token: Address, payment: Payment | None = None
 ) -> Receipt:
@@ -88,6 +104,7 @@ async def rotate_signing_key(
     reader = client.reader
     standing = await fetch_standing(reader.rpc, reader.deployment, signing_address)
     consent = consent_to_owner(reader.deployment, new_key, owner=client.address, bls_key_eip2537=bls_key_eip2537)
+    await publish_operator_key(client, new_key)  # first, so that no set has the new address without its key
     return await client.governance.rotate_signing_key(
         standing.operator, consent.signing_address, bls_key_eip2537, consent.signature
     )

@@ -136,11 +136,11 @@ services:
     resources: {requests: {cpu: "1", memory: 1Gi}, limits: {memory: 4Gi}}
   performer:
     perOperator: true
-    resources: {requests: {cpu: 100m, memory: 256Mi}, limits: {memory: 1280Mi}}
+    resources: {requests: {cpu: 100m, memory: 256Mi}, limits: {memory: 2Gi}} # to decrypt the largest model
   validator:
     perOperator: true
     disk: {setting: VOTE_LOG_FILE, file: votes.sqlite, size: 1Gi, perReplica: true} # never delete it
-    resources: {requests: {cpu: 100m, memory: 256Mi}, limits: {memory: 1280Mi}}
+    resources: {requests: {cpu: 100m, memory: 256Mi}, limits: {memory: 2Gi}} # to decrypt the largest model
   signer: # has the validators' voting key, so that their replicas all vote; needs certificates (services/signer/README.md)
     enabled: false
     perOperator: true

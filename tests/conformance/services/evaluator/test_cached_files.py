@@ -11,7 +11,9 @@ from services.evaluator.evaluation_queue import EvaluationQueue
 from services.evaluator.handlers import build_cache_routes, build_evaluate_handler
 from tests.kit.chain.fake import FakeChain, open_task
 from tests.kit.scoring.artefacts import SQUARE, data_evaluator, square_request
-from tests.kit.scoring.fake_models import Artefacts, ArtefactStore, ModelEvaluator
+from tests.kit.scoring.fake_models import Artefacts, ArtefactStore, ModelEvaluator, make_model
+from tests.kit.scoring.open_models import open_architecture
+from tests.kit.sealed_tasks import SealedChain, get_own_key
 from tests.kit.signing.operators import make_keys, seal_operators
 from zarathustra.core.errors import Retry
 from zarathustra.core.outcomes import Code
@@ -19,6 +21,7 @@ from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Seed
 from zarathustra.operator.assessment import Assessment, Assessor
 from zarathustra.operator.evaluator_client import EvaluatorClient
+from zarathustra.operator.sealed_models import SealedModels
 from zarathustra.runtime.http import serve_http
 from zarathustra.store.memory import MemoryStore
 from zarathustra.store.unixfs import compute_cid
@@ -65,6 +68,26 @@ async def test_large_file_is_loaded_once_for_all_tasks_and_services(site: Site) 
         assert (await site.assess(seed)).scores.code is Code.VALID
     assert site.artefacts.fetched.count(CID) == 1
     assert [request.data for request in site.scorer.requests] == [DATA, DATA]
+
+
+async def test_sealed_model_is_cached_as_its_plaintext_and_checked_for_every_task(site: Site) -> None:
+    keys, model = make_keys(0), make_model(900_000).replace(b"quality ", b"quality " + b" " * MIN_CACHED_BYTES)
+    chain = SealedChain(keys)
+    task = await open_task(chain, chain.files, Artefacts(architecture=open_architecture()))
+    _, file = chain.offer(task.project_id, task.submission_index, model)
+    task, store = await chain.set_challenger(task, file), ArtefactStore(chain.files)
+    sealed = SealedModels(store, chain, get_own_key(keys))
+    assessor = Assessor(store, site.client.evaluate, cache=site.client, sealed=sealed)
+
+    async def assess(seed: int) -> Code:
+        return (await assessor.assess(task, Seed(bytes([seed]) * 32), gives_up_on_challenger=False)).scores.code
+
+    site.queue.files.add(compute_cid(file), file)  # as if somebody had revealed the file as a plain model
+    assert [await assess(0), await assess(1)] == [Code.VALID, Code.VALID]
+    assert store.fetched.count(task.input.challenger_cid) == 1
+    assert compute_cid(model) in site.queue.files
+    chain.offer(task.project_id, task.submission_index, b"another model")
+    assert await assess(2) is Code.INVALID
 
 
 async def test_plain_request_shares_the_result_but_leaves_no_file(site: Site) -> None:

@@ -52,6 +52,22 @@ groups:
           summary: "the deployment file lacks market {{ $labels.market }}, whose tasks this site cannot serve"
           runbook: docs/guides/runbooks.md#unknownmarket
           runbook_url: "{{ with $externalLabels.runbooks }}{{ . }}#unknownmarket{{ end }}"
+      - alert: OperatorKeyMissing
+        expr: max by (namespace, site, signer) ({__name__=~"zarathustra_.+_operator_key_published"}) == 0
+        for: 15m
+        labels: {severity: critical}
+        annotations:
+          summary: "the operator {{ $labels.signer }} cannot read sealed models, because its key is not published"
+          runbook: docs/guides/runbooks.md#operatorkeymissing
+          runbook_url: "{{ with $externalLabels.runbooks }}{{ . }}#operatorkeymissing{{ end }}"
+      - alert: WinnerKeyMissing
+        expr: max by (namespace, site) (zarathustra_performer_keyless_win_blocks) > 300
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "a winner has waited {{ $value }} blocks for its key, and loses its reward without it"
+          runbook: docs/guides/runbooks.md#winnerkeymissing
+          runbook_url: "{{ with $externalLabels.runbooks }}{{ . }}#winnerkeymissing{{ end }}"
       - alert: OutOfGas
         expr: min by (namespace, site, role, account) ({__name__=~"zarathustra_.+_affordable_tasks"}) < 3
         for: 5m

@@ -5,8 +5,10 @@ A request can name only a member of that archive, so no path leads to another fi
 
 import asyncio
 import gzip
+import html
 import re
 from base64 import b64encode
+from collections.abc import Callable
 from dataclasses import dataclass
 from hashlib import sha256
 from pathlib import Path, PurePosixPath
@@ -17,8 +19,10 @@ from aiohttp import web
 
 from services.portal.api.cache import SingleFlightCache
 from services.portal.api.responses import build_cache_headers, is_known, stream
+from services.portal.client_wheel import WHEEL_PATH
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
+from zarathustra.system.installation import CLIENT_WHEEL_PATH
 from zarathustra.system.manual import build_page_path
 
 ARCHIVE: Final = Path(__file__).with_name("manual.zip")
@@ -37,6 +41,12 @@ CONTENT_TYPES: Final = {
 }
 INLINE_SCRIPT: Final = re.compile(rb"<script>(.*?)</script>", re.DOTALL)
 HIDDEN_WEBSITE_LINK: Final = b'<a class="manual-website" href="/" hidden>'  # see tools/manual/theme
+# Readers copy these pages' commands to connect to this network. Elsewhere, the example is a server of their own.
+CLIENT_PAGES: Final = frozenset(
+    {"install.html", "guides/operator.html", "reference/api.html", "reference/entering.html"}
+)
+EXAMPLE_WEBSITE: Final = "https://ml.example.org"
+EXAMPLE_WHEEL: Final = CLIENT_WHEEL_PATH.format(version="VERSION")
 NOT_BUILT: Final = "this server has not built the manual yet: run `make docs` in its clone, and reload this page"
 NO_PAGE: Final = f"the manual has no such page. Its contents are at {HOME}"
 
@@ -52,11 +62,15 @@ class File:
 
 
 class Manual:
-    """The manual's routes. The archive may appear or change while the portal runs."""
+    """The manual's routes. The archive may appear or change while the portal runs.
 
-    def __init__(self, archive: Path = ARCHIVE) -> None:
+    `find_url` returns the website's public address.
+    """
+
+    def __init__(self, find_url: Callable[[web.Request], str], archive: Path = ARCHIVE) -> None:
+        self._find_url = find_url
         self._archive = archive
-        self._files = SingleFlightCache[tuple[int, str], File](MAX_CACHED_FILES)
+        self._files = SingleFlightCache[tuple[int, str, str], File](MAX_CACHED_FILES)
 
     def build_routes(self) -> list[web.RouteDef]:
         return [web.get("/docs", self._on_home), web.get("/docs/{name:.*}", self._on_file)]
@@ -72,16 +86,17 @@ class Manual:
             path = build_page_path(name.removesuffix(".md"))
             await self._load(path.removeprefix("/docs/"))  # redirect only to a page that exists
             raise web.HTTPFound(path)
-        return await _send(request, await self._load(name))
+        website = self._find_url(request) if name in CLIENT_PAGES else ""
+        return await _send(request, await self._load(name, website))
 
-    async def _load(self, name: str) -> File:
+    async def _load(self, name: str, website: str = "") -> File:
         try:
             version = self._archive.stat().st_mtime_ns
         except FileNotFoundError as error:
             raise Invalid(Reason.NOT_FOUND, NOT_BUILT) from error
-        return await self._files.get((version, name), lambda: asyncio.to_thread(self._read, name))
+        return await self._files.get((version, name, website), lambda: asyncio.to_thread(self._read, name, website))
 
-    def _read(self, name: str) -> File:
+    def _read(self, name: str, website: str) -> File:
         try:
             content_type = CONTENT_TYPES[PurePosixPath(name).suffix]
             with ZipFile(self._archive) as archive:
@@ -89,6 +104,9 @@ class Manual:
         except KeyError as error:
             raise Invalid(Reason.NOT_FOUND, NO_PAGE) from error
         headers = {"Content-Type": content_type, "Vary": "Accept-Encoding"}
+        if website:
+            content = content.replace(EXAMPLE_WEBSITE.encode(), html.escape(website).encode())
+            content = content.replace(EXAMPLE_WHEEL.encode(), WHEEL_PATH.encode())
         if name.endswith(".html"):
             content = content.replace(HIDDEN_WEBSITE_LINK, HIDDEN_WEBSITE_LINK.replace(b" hidden", b""))
             headers["Content-Security-Policy"] = _build_policy(content)

@@ -18,6 +18,7 @@ from sqlalchemy import delete, insert, select
 
 from services.portal.projection.database import Database
 from services.portal.projection.reads.queries import read_evaluator_format, read_project, select_projects
+from services.portal.projection.reads.search import has_words, split_words
 from services.portal.projection.reads.standings import BOARD_PATH, HISTORY_PATH, RANKING_PATH, REVOKED_PATH
 from services.portal.projection.tables import projects, relayed
 from services.portal.schemas import Project
@@ -70,6 +71,7 @@ MAX_RESPONSE_BYTES: Final = 8 << 20
 MAX_ROWS: Final = 10_000  # of a leaderboard
 MAX_HISTORY_ROWS: Final = 30_000
 MAX_NAMES: Final = 30_000  # of each relayer
+MAX_FOUND: Final = 20  # accounts in a search's results, the shortest names first
 MAX_COUNT: Final = 2**40  # of uploads, rows and seconds
 MAX_LINKS: Final = 100  # to code, from the top of a ranking; only the winner's is shown
 NAMES_PATH: Final = "names"
@@ -221,6 +223,19 @@ class Relayers:
     def find_sender(self, project_id: int) -> str:
         """Return the public URL of a relayer that knows a competition, and can send its prize; empty if none does."""
         return next((one.public_url for one in self._relayers if one.is_up and project_id in one.projects), "")
+
+    def list_served(self) -> set[int]:
+        """Return the competitions that a relayer knows which responds."""
+        return {number for one in self._relayers if one.is_up for number in one.projects}
+
+    def search_names(self, text: str) -> list[str]:
+        """Return the first accounts whose display name has all words of a text."""
+        names = {
+            account: name for one in reversed(self._relayers) for account, name in one.texts.get(NAMES_PATH, {}).items()
+        }
+        words = split_words(text)
+        found = [account for account, name in names.items() if words and has_words(name, words)]
+        return sorted(found, key=lambda account: len(names[account]))[:MAX_FOUND]
 
     def _get_text(self, path: str, account: str) -> str:
         return next(filter(None, (one.texts.get(path, {}).get(account) for one in self._relayers)), "")

@@ -161,7 +161,12 @@ def build_portal(
     endpoints += build_update_endpoints(denylist)
     answers = [*build_api(database, bodies, endpoints), *pages.build_routes(denylist)]
     data_pages = DataPages(database, pages.renderer, runner, name_reader, downloads.on_file)
-    files = [*data_pages.build_routes(), *downloads.build_routes(), *gateways, *Manual().build_routes()]
+    files = [
+        *data_pages.build_routes(),
+        *downloads.build_routes(),
+        *gateways,
+        *Manual(downloads.find_url).build_routes(),
+    ]
     files.append(EntryTemplates(database, artefacts).build_route())
     return Portal(
         jobs={

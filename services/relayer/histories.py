@@ -88,9 +88,18 @@ class Histories:
         notes = self._tables.notes.list_requests(*key)
         stored, picked = counting.list_stored(*key), counting.list_picked(*key)
         linked = counting.map_predictions(*key)
+        undecrypted = {one.commitment for one in models if one.needs_resending}
         rows = [
             HistoryRow(
-                account, one, time, scores.get(one), finals.get(one), notes.get(one), stored.get(one), one in picked
+                account,
+                one,
+                time,
+                public_score=scores.get(one),
+                test_score=finals.get(one),
+                note=notes.get(one),
+                is_stored=stored.get(one),
+                is_picked=one in picked,
+                needs_model=one in undecrypted,
             )
             for one, time in self._tables.entrants.list_first_seen(*key).items()
         ]

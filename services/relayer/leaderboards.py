@@ -107,8 +107,9 @@ class Leaderboards:
         known, baseline = self.find_place(project_id, request.account), self._boards.get_baseline(project_id)
         best_score = max(score, known.best_score) if known else score
         place = self._boards.compute_place(project_id, request.account, best_score)
-        left, step = self._count_uploads_left(project_id, request.account), estimate_step(score, baseline)
-        return Placement(score, place.best_score, place.place, place.entrants, left, is_shuffled, baseline, step)
+        left = self._count_uploads_left(project_id, request.account)
+        steps = estimate_step(score, baseline), estimate_step(place.best_score, baseline)
+        return Placement(score, place.best_score, place.place, place.entrants, left, is_shuffled, baseline, *steps)
 
     async def _admit(self, snapshot: Snapshot, request: PredictionsRequest) -> None:
         project_id, digests = snapshot.project_id, self._context.digests

@@ -47,6 +47,8 @@ const SYNONYMS = [
   "llm pretrained",
   "usdc token",
   "pytorch torch",
+  "mac macos macbook osx",
+  "gpu cuda",
   "wallet account",
   "forgot forget lost",
 ].map((group) => group.split(" ").map(stemmer));

@@ -186,6 +186,7 @@ class Placement:
     looks_shuffled: bool = False  # the rows score no better than in a random order
     baseline: Baseline | None = None
     step: int = 0  # for printing `score`; see `estimate_step`
+    best_step: int = 0  # the same for `best_score`
 
 
 @dataclass(frozen=True)
@@ -227,6 +228,7 @@ class HistoryRow:
     note: NoteRequest | None = None
     is_stored: bool | None = None
     is_picked: bool = False
+    needs_model: bool = False  # as in `Entry`
 
 
 @dataclass(frozen=True)

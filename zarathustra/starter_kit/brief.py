@@ -211,6 +211,9 @@ MARGIN: Final = """\
 A margin for luck is subtracted from your improvement, and the rest is your proven gain. The margin depends on the
 entry, and is larger on a small test set."""
 
+DELIVERY: Final = """\
+If you win, publish the code that made your predictions, and run `zarathustra submission deliver {project_id} URL`."""
+
 COMPETITION_STEPS: Final = """\
 {folder}
 
@@ -515,6 +518,13 @@ def _write_submission(brief: Brief) -> dict[str, str]:
     return {"rules": rules, "account": account, "steps": steps}
 
 
+def _describe_predictions(brief: Brief) -> str:
+    """Say how to make a file of predictions; empty if entries are models. A class has no winner who owes its code."""
+    if not brief.predictions or brief.is_class:
+        return brief.predictions.rstrip()
+    return f"{brief.predictions}\n{DELIVERY.format(project_id=brief.project_id)}"
+
+
 def _write_competition(brief: Brief) -> dict[str, str]:
     periods, start = brief.periods, "the opening of claims" if brief.has_check else "the release"
     folder = OPEN_FOLDER if brief.ceilings else FIXED_COMPETITION_FOLDER
@@ -525,7 +535,7 @@ def _write_competition(brief: Brief) -> dict[str, str]:
         join=" --join YOUR_CODE" if brief.slots and not brief.is_class else "",
         pay_to="" if brief.is_class else " --pay-to YOUR_WALLET",
         counting=_describe_counting(brief),
-        folder=brief.predictions or (brief.guide.folder if brief.guide else folder).format(model=MODEL),
+        folder=_describe_predictions(brief) or (brief.guide.folder if brief.guide else folder).format(model=MODEL),
         project_id=brief.project_id,
         model=brief.entry.file,
         bond=brief.bond,

@@ -8,6 +8,7 @@ from typing import Any, Final
 import msgspec
 from aiohttp import web
 from aiohttp.typedefs import Handler, Middleware
+from yarl import URL
 
 from services.portal.api.cache import SingleFlightCache
 from zarathustra.core.errors import Invalid, Retry
@@ -141,7 +142,17 @@ def build_middlewares(take_share: TakeShare, show_problem: ShowProblem) -> tuple
             return response
         return _render_error(request, problem, show_problem)
 
-    return add_headers, handle_errors
+    return add_headers, handle_errors, _ignore_trailing_slash
+
+
+@web.middleware
+async def _ignore_trailing_slash(request: web.Request, handler: Handler) -> web.StreamResponse:
+    """Redirect a path that has no route, and ends in a slash, to the same path without it."""
+    url = request.rel_url
+    path = "/" + url.raw_path.strip("/\\")  # a browser would take two leading slashes for another host
+    if request.match_info.http_exception and url.raw_path.endswith("/") and path != url.raw_path:
+        raise web.HTTPPermanentRedirect(URL.build(path=path, query_string=url.raw_query_string, encoded=True))
+    return await handler(request)
 
 
 def _render_error(request: web.Request, problem: Problem, show_problem: ShowProblem) -> web.Response:

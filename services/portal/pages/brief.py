@@ -127,5 +127,4 @@ def _describe_predictions(project: Project) -> str:
         predictions=PREDICTIONS.file,
         columns="the ids and columns of sample_submission.csv",
         links=elsewhere if project.data_files.links else "",
-        project_id=project.project_id,
     )

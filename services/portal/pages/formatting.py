@@ -92,7 +92,7 @@ def _write_competition_tagline(project: Project, competition: Competition) -> st
     if winner is not None:
         paid = format_token_amount(winner.reward, project.token, project.unit)
         scores = f"from {metric.value(winner.champion_score)} to {metric.value(winner.challenger_score)}"
-        return f"The winner improved the baseline's {metric.name} {scores}, and was paid {paid}."
+        return f"The winner improved the baseline's {metric.name} {scores}, and won {paid}."
     if competition.ending or competition.deadline is None:
         return f"{capitalize(project.obstacle)}."
     rule = prize.rule if prize else f"The best entry that beats the baseline wins {_show_reward(project)}."
@@ -233,6 +233,11 @@ def format_submission_name(index: int) -> str:
 def format_status(name: str) -> str:
     """Format an enum name as words: NOT_IMPROVED becomes "not improved"."""
     return name.replace("_", " ").lower()
+
+
+def format_reward_status(name: str) -> str:
+    """Format a reward's status. The contracts call it paid once it is credited, even if it is not withdrawn yet."""
+    return "credited" if name == "PAID" else format_status(name)
 
 
 def estimate_seconds_left(project: Project, clock: ChainClock) -> float | None:

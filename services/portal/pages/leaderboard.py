@@ -9,7 +9,7 @@ from sqlalchemy.ext.asyncio import AsyncConnection
 from services.portal.api.endpoints import Question
 from services.portal.pages.server import PageServer
 from services.portal.projection.reads import queries
-from services.portal.projection.reads.entries import list_entries
+from services.portal.projection.reads.entries import list_entries, needs_resending
 from services.portal.projection.reads.leaderboard import count_entries, list_failed_claims, read_usages
 from services.portal.projection.reads.queries import Part
 from services.portal.projection.reads.standings import (
@@ -107,6 +107,7 @@ async def find_entries(connection: AsyncConnection, asked: Question) -> dict[str
         "place": next((row.place for row in rows if row.account == address), None),
         "entrants": len(rows),
         "entries": paginate(await list_entries(connection, project, account), asked.part),
+        "needs_resending": await needs_resending(connection, project.project_id, account),
         "baseline": board and board.baseline,
     }
 

@@ -68,9 +68,14 @@ class Metric:
         return format_significant(self.to_value(score), step=self.to_value(estimate_step(score, baseline)))
 
     def align(self, scores: Iterable[int | None], baseline: Baseline | None = None) -> dict[int | None, str]:
-        """Format a table's column of scores with the same number of decimals. Pass `baseline` for public scores."""
+        """Format a table's column of exact scores with the same number of decimals.
+
+        Pass `baseline` for public scores. Each keeps its own decimals, because zeros would claim digits that it lacks.
+        """
         texts = {score: self.rounded(score, baseline) if baseline else self.value(score) for score in scores}
         texts = dict(zip(texts, self.unify(texts.values()), strict=True))
+        if baseline:
+            return texts
         plain = [score for score, text in texts.items() if score is not None and "e" not in text]
         if decimals := max((len(texts[score].partition(".")[2]) for score in plain), default=0):
             texts |= {score: f"{self.to_value(score):z,.{decimals}f}".replace("-", "−") for score in plain}

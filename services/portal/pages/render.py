@@ -78,6 +78,7 @@ class Renderer:
             host=find_host,
             note=render_note,
             status=formatting.format_status,
+            reward_status=formatting.format_reward_status,
             step=formatting.format_step,
             sentence=capitalize,
             price=formatting.format_max_reward,

@@ -13,6 +13,7 @@ from services.portal.pages.verdict import build_verdict, describe_verdict
 from services.portal.projection.history import read_rotated_keys
 from services.portal.projection.money import find_lost_bond
 from services.portal.projection.reads import queries
+from services.portal.projection.reads.accounts import read_credit
 from services.portal.projection.reads.leaderboard import read_usages
 from services.portal.projection.reads.story import read_story
 from services.portal.win_notes import read_win_notes
@@ -49,6 +50,7 @@ async def find_submission(denylist: DenylistFile, connection: AsyncConnection, a
         "collapse": await read_collapse(connection, project) if one.index == project.champion_index else None,
         "note": (await read_win_notes(connection, project.project_id, [one], denylist)).get(one.index),
         "is_plain": is_plain,
+        "credit": await read_credit(connection, one.contributor, project.token),
         "bound": await queries.read_confidence_bound(connection, one),
         "lost": str(find_lost_bond(one, project.terms, story.claim)),
         "usage": (await read_usages(connection, project, [one])).get(one.index),

@@ -15,7 +15,9 @@ from zarathustra.formats.cap_texts import explain_reduction
 from zarathustra.formats.gain_texts import explain_miss
 from zarathustra.formats.measures import ONE
 
-MARGIN: Final = 64.0  # at both ends, for the labels beside the limits
+# The margins at both ends hold the labels beside the limits.
+CHARACTER_WIDTH: Final = 8.0  # of a digit in the widest common font
+MIN_LABEL_LENGTH: Final = len("Bond lost") + 1
 
 
 @dataclass(frozen=True)
@@ -58,10 +60,11 @@ def build_verdict(
     loses = -terms.worse_tolerance if claimed is None else wins
     ends = [asinh(value / unit) for value in (low, high, loses, wins, 0)]
     start, span = min(ends), max(ends) - min(ends)
+    left, right = (CHARACTER_WIDTH * max(MIN_LABEL_LENGTH, len(format_signed(one, metric))) for one in (loses, wins))
 
     def to_x(value: int) -> float:
         share = (asinh(value / unit) - start) / span
-        return round(MARGIN + (width - 2 * MARGIN) * share, 1)
+        return round(left + (width - left - right) * share, 1)
 
     def build_mark(value: int) -> Mark:
         return Mark(to_x(value), format_signed(value, metric))

@@ -1,7 +1,7 @@
 """The pages that work with a wallet: an account, entering a model, managing a project, and hosting one."""
 
 import re
-from collections.abc import Awaitable, Callable, Sequence
+from collections.abc import Awaitable, Callable, Mapping, Sequence
 from dataclasses import dataclass
 from functools import cached_property
 from http import HTTPStatus
@@ -17,18 +17,19 @@ from services.portal.api.responses import build_policy
 from services.portal.pages.cap_warnings import list_owner_warnings, read_contributor_warnings
 from services.portal.pages.collapse import read_collapse
 from services.portal.pages.server import Find, PageHandler, PageServer
-from services.portal.projection.actions import may_close
+from services.portal.projection.actions import Action, build_withdrawal, is_relayers_job, may_close
 from services.portal.projection.database import Database
 from services.portal.projection.history import read_events
 from services.portal.projection.reads import queries
-from services.portal.projection.reads.accounts import list_entries, read_account, read_projects
+from services.portal.projection.reads.accounts import list_entries, read_account, read_credit, read_projects
 from services.portal.projection.reads.actions import list_actions, list_owned, list_pending_projects, read_owned
 from services.portal.projection.reads.clock import read_clock
+from services.portal.projection.reads.entries import is_left_with_relayers
 from services.portal.projection.reads.successors import list_successors
 from services.portal.projection.tables import facts
-from services.portal.schemas import DataSource, Project
+from services.portal.schemas import AccountSummary, DataSource, Project
 from services.portal.settings import Settings
-from zarathustra.chain.deployments.addresses import format_address
+from zarathustra.chain.deployments.addresses import format_address, parse_address
 from zarathustra.chain.port import Deployment
 from zarathustra.core.errors import Invalid
 from zarathustra.core.events import ProjectCreated
@@ -155,12 +156,14 @@ class WalletPages:
         entries = await list_entries(connection, account, asked.part, self.deployment)
         actions = await list_actions(connection, summary, self.deployment)
         named = {one.submission.project_id for one in entries.items} | {one.project_id for one in summary.competitions}
+        projects = await read_projects(connection, named | {one.project_id for one in actions if one.project_id})
         return {
             "summary": summary,
             "entries": entries,
             "actions": actions,
+            "relayed": await _list_relayed_actions(connection, summary, actions, projects),
             "owned": await list_owned(connection, summary.projects),
-            "projects": await read_projects(connection, named | {one.project_id for one in actions if one.project_id}),
+            "projects": projects,
         }
 
     async def _load_entry_page(self, connection: AsyncConnection, asked: Question) -> dict[str, Any]:
@@ -180,9 +183,11 @@ class WalletPages:
         successors = [] if project.competition else await list_successors(connection, project)
         successor = successors[-1] if successors else None
         command = build_successor_command((successor or project).project_id)
+        credit = await read_credit(connection, project.owner, project.token)
         return {
             "project": project,
             "owned": await read_owned(connection, project, clock),
+            "withdrawals": [build_withdrawal(project.token, project.unit, credit)] if int(credit) else [],
             "collapse": await read_collapse(connection, project),
             "cap_warnings": list_owner_warnings(project, self.deployment, command),
             "successor": successor,
@@ -220,6 +225,20 @@ def find_origin(url: str) -> tuple[str, ...]:
     except ValueError:
         return ()
     return (origin,) if ORIGIN.fullmatch(origin) else ()
+
+
+async def _list_relayed_actions(
+    connection: AsyncConnection, summary: AccountSummary, actions: Sequence[Action], projects: Mapping[int, Project]
+) -> list[Action]:
+    """Return the to-do items that relayers do for an account, because they have its entries and pay its bonds."""
+    relayed: list[Action] = []
+    for entered in summary.competitions:
+        own = [one for one in actions if one.project_id == entered.project_id and is_relayers_job(one)]
+        has_own_bond = any((claim.payer or claim.author) == summary.account for claim in entered.claims)
+        project, account = projects[entered.project_id], parse_address(summary.account)
+        if own and not has_own_bond and await is_left_with_relayers(connection, project, account):
+            relayed += own
+    return relayed
 
 
 async def _load_no_values(_connection: AsyncConnection, _asked: Question) -> dict[str, Any]:

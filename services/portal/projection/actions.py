@@ -14,7 +14,6 @@ from services.portal.projection.views import build_offer
 from services.portal.schemas import (
     Account,
     Amount,
-    Balance,
     Block,
     Claim,
     Competition,
@@ -317,13 +316,19 @@ def _has_ended(project: Project) -> bool:
     return Phase[project.competition.phase].is_over if project.competition else bool(project.obstacle)
 
 
-def build_withdrawal(balance: Balance) -> Action:
-    option = f" --token {balance.token}" if bytes.fromhex(balance.token[2:]) != ZERO_ADDRESS else ""
+def is_relayers_job(action: Action) -> bool:
+    """Return whether a relayer that has an entrant's entry, or a keeper, takes this step for the entrant."""
+    steps = ActionKind.CLAIM, ActionKind.TAKE_TURN, ActionKind.REVEAL, ActionKind.EXTEND
+    return action.kind in (*steps, ActionKind.SETTLE, ActionKind.EXPIRE)
+
+
+def build_withdrawal(token: str, unit: Token | None, credit: str) -> Action:
+    option = f" --token {token}" if bytes.fromhex(token[2:]) != ZERO_ADDRESS else ""
     text, command = (
         "Winnings, returned bonds and escrow stay in the contract until you withdraw them.",
         f"zarathustra account withdraw{option}",
     )
-    return Action(ActionKind.WITHDRAW, text, command, balance.token, balance.unit, amount=balance.credit)
+    return Action(ActionKind.WITHDRAW, text, command, token, unit, amount=credit)
 
 
 def _is_due(project: Project, step: Step, now: datetime | None = None) -> bool:

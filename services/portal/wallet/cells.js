@@ -19,7 +19,10 @@ export function isNumber(text) {
 
 // Return columns of a table as numbers, with NaN for a missing or infinite value.
 export function parseNumbers({ columns, lines, decimal }, names) {
-  const mark = findDecimalMark(names.map((name) => columns.get(name)), lines, decimal);
+  const chosen = names.map((name) => columns.get(name));
+  // The commas between a file's cells say nothing about those inside quotes: "47,135" may be a decimal too.
+  const hasCommas = chosen.some((cells) => cells.some((text) => text.includes(",")));
+  const mark = findDecimalMark(chosen, lines, hasCommas ? undefined : decimal);
   const refuse = (name, text, line) => {
     requirePlain(text, line);
     const problem = `line ${line}: ${quote(text, 40)} is not a number, but the column ${quote(name)} holds numbers`;

@@ -4,7 +4,7 @@ import { explain } from "./chain.js";
 import { ASSUMED_BYTES_PER_SECOND } from "./gateways.js";
 import { connectRelayers, Leaver } from "./leaving.js";
 import { computeCid, validateModelFile, validateParameters, validateStateDict } from "./parameters.js";
-import { preparePayee } from "./payee.js";
+import { choosePayee, preparePayee } from "./payee.js";
 import { prepareValue, send } from "./payments.js";
 import { isRegistered, leaveUnencrypted, registerForFree } from "./relayer.js";
 import { EVALUATING, FINAL, fetchSubmission, finishSubmission } from "./submissions.js";
@@ -82,10 +82,10 @@ export async function register(session, options) {
 
 // Leave a registered model with the relayers, and return any warnings.
 async function leaveModel(session, { relayer, releaseKey }, project, entry, model) {
-  if (!releaseKey) return leaveUnencrypted(session, relayer, project, entry, model).then(() => []);
-  const [warnings, payee] = [new Set(), project.maxReward ? session.wallet.account : undefined];
+  const [warnings, relayers] = [new Set(), await connectRelayers(session, project)];
+  const payee = project.maxReward ? await choosePayee(session, relayers, project, session.wallet.account) : undefined;
+  if (!releaseKey) return leaveUnencrypted(session, relayer, project, entry, model, payee).then(() => []);
   const leaver = new Leaver({ project, entry, model, releaseKey, payee, warn: (text) => warnings.add(text) });
-  const relayers = await connectRelayers(session, project);
   const confirmPayee = await preparePayee(session.wallet, relayers, project, payee, entry.commitment);
   await leaver.leave(relayers);
   await confirmPayee();

@@ -4,9 +4,9 @@ import { keccak256, zeroHash } from "viem";
 import { changePicks, findPicks, haveAllResponded, listAgreed, listHeld, listScores, refreshStatuses, sendPicks } from "./candidates.js";
 import { explain } from "./chain.js";
 import { RELAYED_SLOTS } from "./counting.js";
-import { connectRelayers, Leaver, REPLACES, requireOffer } from "./leaving.js";
+import { connectRelayers, Leaver, REPLACES, requireOffer, WANTED_RELAYERS } from "./leaving.js";
 import { computeCid } from "./parameters.js";
-import { preparePayee } from "./payee.js";
+import { choosePayee, fetchWalletsInForce, preparePayee } from "./payee.js";
 import { choose, join, registerOpenly, TOO_LATE } from "./registrar.js";
 import { fetchJson } from "./requests.js";
 import { deriveRelayerSalt, deriveSalt } from "./secrets.js";
@@ -14,19 +14,23 @@ import { buildEntry, buildTicket } from "./tickets.js";
 
 const [REGISTRATION, CLAIMS] = [1, 3]; // phases
 const HELD = ["held", "scored", "claimed"];
+const REORG_MINUTES = 20; // until a block is final
 const LATE_SECONDS = 13 * 3_600; // closer to the deadline, a relayer may be down for too long to repair a reorg
 
-// `session.dialog` also takes warnings, the score and the place. Return whether the entry `counts`, and whether it
-// `isProvisional`, because a reorg could still drop it for good. With `needsScore`, a public score could give it a slot.
+// `session.dialog` also takes warnings, the score and the place. Return whether the entry `counts`, and the wallets
+// `inForce`. With `needsScore`, a public score could give it a slot. If a reorg could still drop it for good, the visitor
+// should look again after `checkMinutes`.
 export async function enterForFree(session, key, { model, publicPredictions }, options) {
-  const [{ wallet, dialog }, { slots, payee, releaseKey }] = [session, options];
+  const [{ wallet, dialog }, { slots, releaseKey }] = [session, options];
   const project = await wallet.fetchProject(options.project);
   const { phase, deadline } = await project.market.holdout.read("competitionOf", project.id);
   if (phase !== REGISTRATION) throw new Error(TOO_LATE);
   const [relayers, cid] = [await connectRelayers(session, project), computeCid(model)];
   requireOffer(relayers[0]);
+  const payee = await choosePayee(session, relayers, project, options.payee, options.defaultPayee);
   const confirmPayee = await preparePayee(wallet, relayers, project, payee);
-  const isProvisional = deadline - (await wallet.fetchTime()) < LATE_SECONDS;
+  const margin = Math.max(...relayers.map(({ deadlineMargin }) => deadlineMargin));
+  const closesAt = Date.now() / 1_000 + deadline - margin - (await wallet.fetchTime()); // by this device's clock
   const salt = deriveSalt(key, wallet.chainId, project.market.address, project.id, cid);
   const entry = buildEntry(buildTicket(wallet, project, cid, salt));
   const warn = (text) => dialog.warn(text);
@@ -36,6 +40,7 @@ export async function enterForFree(session, key, { model, publicPredictions }, o
   if (options.isPicked) requirePicks(relayers, project);
   const picks = options.isPicked && !slots ? changePicks(known, entry.commitment, true, RELAYED_SLOTS) : known;
   const code = slots ? await join(relayers, project, options.joinCode) : null;
+  const named = options.name ? await reserveName(relayers.slice(0, WANTED_RELAYERS), options.name) : [];
   const board = relayers.find(({ offer }) => offer.has_leaderboard);
   let scoringError;
   const rank = () => postPredictions(board, project, entry, publicPredictions).catch((error) => void (scoringError = error));
@@ -82,14 +87,28 @@ export async function enterForFree(session, key, { model, publicPredictions }, o
   const informed = [...new Set([board ?? [], ...leaver.holders.keys()].flat())];
   const note = { commitments, fileHash: placement ? keccak256(publicPredictions) : zeroHash, text: options.getNote(entry.commitment) };
   await tellAll(informed, (relayer) => postNote(relayer, project, note)).catch(warnOf("Your list of entries lacks this note and score"));
-  if (options.name) await tellAll(informed, (relayer) => relayer.setName(options.name)).catch(warnOf("Your name is not set"));
+  if (options.name) await tellAll(informed, (relayer) => named.includes(relayer) || relayer.setName(options.name)).catch(warnOf("Your name is not set"));
   if (payee && !project.market.hasPayerClaims) {
     warn("Keep your backup until the prize has arrived. On this market, anybody can have it paid to your account instead of your wallet.");
   }
   await confirmPayee();
   if (placement) dialog.showPlace({ ...placement, ...(await board.fetchStatus(project).catch(() => ({}))).place });
   const needsScore = isUnscored && !(entry.commitment in listScores(relayers)) && chosen?.some((one) => !leaver.picks.commitments.includes(one));
-  return { counts: hasSlot && leaver.isKept, isProvisional, needsScore };
+  const inForce = payee ? { wallets: [payee], isComplete: true } : await fetchWalletsInForce(wallet, relayers, project);
+  const secondsLeft = closesAt - Date.now() / 1_000;
+  return { counts: hasSlot && leaver.isKept, inForce, needsScore, checkMinutes: chooseCheckMinutes(secondsLeft) };
+}
+
+// Half of the remaining time is kept for submitting again. Return 0 if a check is needless, or would come too late.
+function chooseCheckMinutes(secondsLeft) {
+  return secondsLeft < LATE_SECONDS ? Math.max(0, Math.min(REORG_MINUTES, Math.floor(secondsLeft / 2 / 60))) : 0;
+}
+
+// Set a name before the upload, so that a refused one costs no entry. Return the relayers that have taken it.
+async function reserveName(relayers, name) {
+  const results = await Promise.allSettled(relayers.map((relayer) => relayer.setName(name)));
+  if (results.every(({ reason: error }) => error?.isAboutInput)) throw new Error(`${explain(results[0].reason)} Choose another name, or none. Nothing was submitted.`);
+  return relayers.filter((_, position) => results[position].status === "fulfilled");
 }
 
 // Return whether a relayer could not decrypt one of an account's entries.

@@ -99,7 +99,7 @@ export class Leaver {
 
   // A relayer refuses the signature if it has a later one, as from a teammate whose clock is ahead.
   async #sendPayee(relayer) {
-    const { project, payee, warn } = this;
+    const { project, payee } = this;
     const { payee: known } = await relayer.fetchStatus(project).catch(() => ({}));
     const isSame = known?.toLowerCase() === payee.toLowerCase();
     try {
@@ -108,6 +108,5 @@ export class Leaver {
       if (isSame && project.market.hasPayerClaims) return; // a withdrawal's nonce may be used up
       throw known && !isSame ? new Error(`A relayer still pays ${known}. ${explain(error)}`) : error;
     }
-    if (known && !isSame) warn(`This address replaces ${known} for all of this account's entries in the competition.`);
   }
 }

@@ -113,6 +113,20 @@ function showBrowserAccount() {
   }
   showSignedOutAccounts(joinCode ? [] : listSignedOutAccounts());
   uploadForm?.showAccount(address, name);
+  if (find("winnings")) showWinnings(states.present && address);
+}
+
+// Copy an account's balances from its own page.
+async function showWinnings(address) {
+  const section = find("winnings");
+  section.hidden = true;
+  const response = address && (await fetch(`/accounts/${address}`).catch(() => {}));
+  if (!response?.ok) return;
+  const balances = new DOMParser().parseFromString(await response.text(), "text/html").getElementById("balances");
+  if (address !== shownAddress) return;
+  section.firstElementChild.replaceChildren(...balances.children);
+  section.querySelector("a").href = `/accounts/${address}`;
+  section.hidden = false;
 }
 
 function showSignedOutAccounts(accounts) {
@@ -169,7 +183,10 @@ document.addEventListener("submit", (event) => {
 addEventListener("eip6963:announceProvider", ({ detail }) => providers.set(detail.info.name, detail.provider));
 dispatchEvent(new Event("eip6963:requestProvider"));
 if (find("wallet")) restoreConnection().catch(() => {}); // the user can still connect by hand, and then sees the error
-if (find("holder") && findPageKey()) [find("holder").parentNode.open, find("wallet").hidden] = [true, true];
+if (find("holder") && findPageKey()) {
+  [find("holder").parentNode.open, find("wallet").hidden] = [true, true];
+  find("main").classList.add("browser-key");
+}
 if (find("joined")) {
   addEventListener("hashchange", followJoinLink);
   followJoinLink();

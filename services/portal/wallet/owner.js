@@ -24,6 +24,7 @@ export async function topUp(session, options) {
 
 // Upload new metadata, and point the project to it. All other fields are kept, such as the link to the preprocessing.
 export async function editMetadata(session, { project, uploadUrl, title, description }) {
+  if (!title.trim()) throw new Error("The title is empty. Nothing was changed.");
   const { id, market } = await session.wallet.fetchProject(project);
   const old = await fetchJson(`/projects/${id}/files/metadata.json`);
   const content = new TextEncoder().encode(`${JSON.stringify({ ...old, title, description }, null, 1)}\n`);

@@ -1,9 +1,9 @@
-// The wallet for a prize: checks it, and confirms a change, as zarathustra/chain/wallets.py and
+// The wallet for a prize: shows and checks it, and confirms a change, as zarathustra/chain/wallets.py and
 // zarathustra/sdk/competitions/entrant/payee.py do.
-import { encodeFunctionData, erc20Abi, zeroAddress, zeroHash } from "viem";
+import { encodeFunctionData, erc20Abi, getAddress, zeroAddress, zeroHash } from "viem";
 
 import { haveAllResponded } from "./candidates.js";
-import { explain } from "./chain.js";
+import { explain, shorten } from "./chain.js";
 import { fetchJson } from "./requests.js";
 import { openStorage } from "./tickets.js";
 
@@ -31,13 +31,47 @@ async function validateReceiver({ client }, { market, token }, payee) {
   }
 }
 
+// Return the `wallets` that the chain and the relayers have for an account. There are several during a change.
+// Unless the list `isComplete`, a relayer that did not respond may have another one.
+export async function fetchWalletsInForce(wallet, relayers, { id, market }) {
+  const [onChain, sequence] = market.hasPayerClaims ? await market.holdout.read("payeeOf", id, wallet.account) : [];
+  const reported = [...(sequence ? [onChain] : []), ...relayers.flatMap(({ status }) => status?.payee ?? [])];
+  return { wallets: [...new Set(reported.map((one) => getAddress(one)))], isComplete: haveAllResponded(relayers) };
+}
+
+export function describeWalletsInForce({ wallets, isComplete }) {
+  const listed = wallets.join(" or ");
+  if (isComplete) return listed && `A prize for any of your entries goes to ${listed}.`;
+  return listed && `A prize goes to ${listed}, unless a relayer that is down has another wallet of yours.`;
+}
+
+// Return the wallet that an entry names, or undefined to keep the one in force. Ask before the `named` one replaces it.
+// The `fallback` is for an account that has certainly named none.
+export async function choosePayee({ wallet, dialog }, relayers, project, named, fallback) {
+  const { wallets, isComplete } = await fetchWalletsInForce(wallet, relayers, project);
+  const others = wallets.filter((one) => !named || !isSame(one, named));
+  if (named) {
+    const question = `A prize goes to ${others.join(" or ")} now. Should it go to ${named} instead, for all of this account's entries in the competition?`;
+    if (!others.length || (await dialog.choose(question, [["Change the wallet", true], [`Keep ${others.map(shorten).join(" or ")}`, false]]))) return named;
+  }
+  if (!isComplete) return undefined;
+  if (!wallets.length) return fallback;
+  // A relayer that is new to the account needs the wallet too. A relayer could report its own, so this browser must have named it.
+  const isOwn = wallets.length === 1 && isSame(wallets[0], openStorage().getItem(nameStorage(wallet, project)) ?? "");
+  return isOwn ? wallets[0] : undefined;
+}
+
+function nameStorage({ chainId, account }, { id, market }) {
+  return `payees-${chainId}-${market.address}-${id}-${account}`;
+}
+
 // Call this before an entry. The returned function, for after it, throws if any relayer may still pay another wallet.
 // `added` is the commitment that this submission has already registered, if any.
 export async function preparePayee(wallet, relayers, project, payee, added) {
   if (!payee) return async () => {};
   await validateReceiver(wallet, project, payee);
   // The storage lists every wallet that a relayer may have, so that repeating a failed change cannot hide the failure.
-  const [storage, key] = [openStorage(), `payees-${wallet.chainId}-${project.market.address}-${project.id}-${wallet.account}`];
+  const [storage, key] = [openStorage(), nameStorage(wallet, project)];
   const statuses = relayers.map(({ status }) => status ?? {});
   const named = [payee, ...(storage.getItem(key)?.split(" ") ?? []), ...statuses.flatMap((status) => status.payee ?? [])];
   if (named.length === 1 && !haveAllResponded(relayers)) {

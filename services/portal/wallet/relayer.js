@@ -145,10 +145,10 @@ export async function registerForFree(session, url, project, entry) {
 }
 
 // Give the relayer a model as it is, where the competition has no release key.
-export async function leaveUnencrypted(session, url, project, entry, content) {
+export async function leaveUnencrypted(session, url, project, entry, content, payee) {
   const relayer = await Relayer.connect(session, url);
   await relayer.putUnencrypted(project, entry, content);
-  await relayer.sendPrizeTo(project, session.wallet.account);
+  if (payee) await relayer.sendPrizeTo(project, payee);
 }
 
 export async function withdrawForFree(session, options) {

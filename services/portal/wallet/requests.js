@@ -9,11 +9,13 @@ const OUTAGE_MS = 600_000;
 const BATCH_MS = 4_000; // parallel blocks hide latency, but would all time out on a slow link
 const MAX_PARALLEL = 6;
 const MAX_COPIES = 3; // stops a server from asking for the same blocks forever
+const INPUT_REASONS = ["bad_argument", "bad_json"];
 const NO_ROUTE = [404, 405];
 const OUTAGES = [undefined, 429, 502, 503, 504];
 const RATE_LIMIT_DELAYS = [1, 4, 15, 20, 25]; // seconds; together they outlast the window of a minute
 
-// An error has the response's `status` and the server's `reason` and `code`, if there are any.
+// An error has the response's `status` and the server's `reason` and `code`, if there are any. If it `isAboutInput`,
+// every server would say the same, so its message names none.
 export async function fetchJson(url, options = {}) {
   for (const delay of RATE_LIMIT_DELAYS) {
     try {
@@ -41,7 +43,9 @@ async function fetchOnce(url, { signal, ...options }) {
   if (response.ok) return response.json();
   const { status } = response;
   const { message, detail = `status ${status}`, reason, code = "" } = await response.json().catch(() => ({}));
-  throw Object.assign(new Error(`${host} refused the request: ${message || detail}`), { reason, code, status });
+  const [why, isAboutInput] = [String(message || detail), INPUT_REASONS.includes(reason)];
+  const text = isAboutInput ? `${why[0].toUpperCase()}${why.slice(1).replace(/\.$/, "")}.` : `${host} refused the request: ${why}`;
+  throw Object.assign(new Error(text), { reason, code, status, isAboutInput });
 }
 
 // Send up to one block of nothing, which the server discards.

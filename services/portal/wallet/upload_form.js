@@ -3,16 +3,18 @@ import { isJoinLink } from "../pages/static/session.js";
 import { findAccount, findOrCreateAccount } from "./account.js";
 import { unpack } from "./archives.js";
 import { connectWithKey, explain, shorten } from "./chain.js";
-import { create } from "./dialog.js";
+import { create, runInDialog } from "./dialog.js";
 import { enterForFree, needsResending, pickEntry, resendEntry } from "./free_entry.js";
 import { openJoinLink } from "./join_links.js";
+import { connectRelayers } from "./leaving.js";
 import { encodeLookup } from "./lookup.js";
+import { describeWalletsInForce, fetchWalletsInForce } from "./payee.js";
 import { parseRecipient } from "./payments.js";
 import { IdIndex, readPredictions } from "./predictions.js";
 import { NOT_INVITED } from "./registrar.js";
 import { fetchJson } from "./requests.js";
 import { containsSecret } from "./secrets.js";
-import { formatCount, TRY_COMMAND_LINE } from "./texts.js";
+import { formatCount, formatPublicScore, TRY_COMMAND_LINE } from "./texts.js";
 import { openStorage } from "./tickets.js";
 import { readBytes } from "./uploads.js";
 
@@ -30,7 +32,9 @@ const find = (id) => document.getElementById(id);
 const prevent = (event) => event.preventDefault();
 
 export class UploadForm {
+  #hasShownAccount = false;
   #loading;
+  #payeeRequest; // the latest
   #shownEntries;
   #running; // the status of the action in progress
 
@@ -53,6 +57,7 @@ export class UploadForm {
       form.elements.predictions.files = event.dataTransfer.files;
       form.elements.predictions.focus();
     });
+    addEventListener("focus", () => this.#showPayee()); // another device may have changed it
     setInterval(() => document.hidden || this.#showEntries(), REFRESH_MS);
   }
 
@@ -60,15 +65,18 @@ export class UploadForm {
   showAccount(address, name) {
     const unnamed = address ? `Submit predictions as ${shorten(address)}` : "Submit predictions";
     this.form.querySelector("button.main").textContent = name ? `Submit as ${name}` : unnamed;
+    const [isFirst, isNewAccount] = [!this.#hasShownAccount, this.#running && !this.address];
+    this.#hasShownAccount = true;
     if (address === this.address) return;
-    if (this.address) {
+    if (!isFirst && !isNewAccount) {
       this.form.reset();
       find("upload-status").hidden = find("own-entries").hidden = true;
       if (find("resend")) find("resend").hidden = true;
     }
     this.#shownEntries = undefined;
     this.address = address;
-    if (this.form.elements.payee) this.form.elements.payee.value ||= openStorage().getItem(`payee-${address}`) ?? "";
+    find("payee-in-force")?.replaceChildren();
+    this.#showPayee();
     if (!this.#running && !this.form.dataset.isReleased && openStorage().getItem(`unfinished-${address}${this.path}`)) {
       new Status(this.form.dataset).finish("warn", INTERRUPTED);
     }
@@ -81,7 +89,7 @@ export class UploadForm {
     if (form.dataset.isReleased) return this.#run((status) => this.#resend(fields.predictions, status));
     return this.#run(async (status) => {
       const result = await this.#enter(fields, status);
-      for (const name of ["predictions", "note", "joinCode"]) if (form.elements[name]) form.elements[name].value = "";
+      for (const name of ["predictions", "note", "joinCode", "payee"]) if (form.elements[name]) form.elements[name].value = "";
       form.elements.isPicked.checked = false;
       return result;
     });
@@ -131,6 +139,22 @@ export class UploadForm {
     this.#running = undefined;
     this.#updateControls();
     this.#showEntries();
+    this.#showPayee();
+  }
+
+  // The field stays empty: a wallet that it remembered could replace a later one from another device.
+  async #showPayee() {
+    const [line, { address }] = [find("payee-in-force"), this];
+    if (!line || !address || this.#running) return;
+    const fetchText = async () => {
+      const wallet = connectWithKey(findAccount().key, this.network);
+      const project = await wallet.fetchProject(this.#rule.project);
+      const relayers = await connectRelayers({ wallet, dialog: { say() {} } }, project);
+      return describeWalletsInForce(await fetchWalletsInForce(wallet, relayers, project));
+    };
+    const request = (this.#payeeRequest = fetchText().catch(() => ""));
+    const text = await request;
+    if (request === this.#payeeRequest && address === this.address) line.textContent = text && `${text} Leave the field empty to keep that.`;
   }
 
   // A click during an action would be lost, so nothing may look as if it could be clicked.
@@ -145,16 +169,17 @@ export class UploadForm {
     const shown = this.address;
     const files = await this.#convert(fields.predictions, status);
     const { key, address, joinCode = fields.joinCode?.split(/#|%23/).at(-1).split("&")[0] } = await this.#signIn(shown, fields.joinCode);
-    const payee = named === "" && this.form.dataset.paysAccount ? address : named; // a class has no such field
+    const hasPrize = "payee" in fields;
+    const defaultPayee = hasPrize && this.form.dataset.paysAccount ? address : undefined;
     const { releaseKey } = this.form.dataset;
     const [name, note] = [fields.name, fields.note].map((text) => text.replace(/\s+/g, " ").trim());
     // Submitting a file again must not erase its note.
     const getNote = (commitment) => (!note && document.querySelector(`[data-note-of="${commitment}"]`)?.textContent) || addFileName(note, fields.predictions);
-    const options = { ...this.#rule, isPicked: Boolean(fields.isPicked), releaseKey, payee, name, getNote, joinCode };
+    const options = { ...this.#rule, isPicked: Boolean(fields.isPicked), releaseKey, payee: named, defaultPayee, name, getNote, joinCode };
     const session = { wallet: connectWithKey(key, this.network), dialog: status };
-    const { counts, isProvisional, needsScore } = await this.#track(address, () => enterForFree(session, key, files, options));
-    if (payee) openStorage().setItem(`payee-${address}`, payee);
-    return counts ? ["good", describeResult(payee, address, isProvisional && this.network.hasReorgs)] : ["warn", needsScore ? NOT_SCORED : NOT_COUNTED];
+    const { counts, inForce, checkMinutes, needsScore } = await this.#track(address, () => enterForFree(session, key, files, options));
+    if (!counts) return ["warn", needsScore ? NOT_SCORED : NOT_COUNTED];
+    return ["good", describeResult(hasPrize ? inForce : undefined, address, this.network.hasReorgs && checkMinutes)];
   }
 
   // Return the account that submits: the one that the button has `shown`, a pasted link's, or a new one.
@@ -239,15 +264,16 @@ function addFileName(note, { name }) {
   return [letters.join("").trim(), note].filter(Boolean).join(": ");
 }
 
-function describeResult(payee, account, isProvisional) {
+// A class has no wallets `inForce`.
+function describeResult(inForce, account, checkMinutes) {
   const duties = [
-    isProvisional && "The deadline is near, so check in 20 minutes that your entry still counts.",
-    payee?.toLowerCase() === account && "The address is this browser's own account. Download its backup, or the prize is lost with the browser's data.",
-    payee === "" && "Unless you name a wallet with any of your entries, a prize goes to this browser's account. Download its backup, and collect the prize under Account.",
+    checkMinutes && `The deadline is near, so check in ${formatCount(checkMinutes, "minute")} that your entry still counts.`,
+    inForce?.wallets.some((one) => one.toLowerCase() === account) && "The address is this browser's own account. Download its backup, or the prize is lost with the browser's data.",
+    inForce?.wallets.length === 0 && "Unless you name a wallet with any of your entries, a prize goes to this browser's account. Download its backup, and collect the prize under Account.",
   ].filter(Boolean);
-  const condition = payee === undefined ? "the server that has it keeps running" : "one of its relayers is honest and keeps running";
-  const prize = payee ? ` If it wins, the prize goes to ${payee}.` : "";
-  return [`Your entry counts${duties.length ? "" : `, and you do not have to come back, as long as ${condition}`}.${prize}`, ...duties].join(" ");
+  const condition = inForce ? "one of its relayers is honest and keeps running" : "the server that has it keeps running";
+  const opening = `Your entry counts${duties.length ? "" : `, and you do not have to come back, as long as ${condition}`}.`;
+  return [opening, inForce && describeWalletsInForce(inForce), ...duties].filter(Boolean).join(" ");
 }
 
 // Shows one submission's progress and result. It stands in for the wallet's dialog, but cannot be closed halfway.
@@ -263,6 +289,13 @@ class Status {
   }
 
   throwIfClosed() {}
+
+  choose(text, options) {
+    return new Promise((resolve, reject) => {
+      const ask = (dialog) => dialog.choose(text, options).then(resolve, () => reject(new Error("You cancelled, so nothing was submitted.")));
+      runInDialog("Before you submit", ask);
+    });
+  }
 
   say(text) {
     Object.assign(find("upload-text"), { className: "busy", textContent: `${this.#reword(text)} Keep this page open.` });
@@ -283,10 +316,10 @@ class Status {
     this.showScore(placement);
   }
 
-  showScore({ score, best_score: best, step, baseline, uploads_left: left, looks_shuffled: isShuffled }) {
+  showScore({ score, best_score: best, step, best_step: bestStep, baseline, uploads_left: left, looks_shuffled: isShuffled }) {
     const facts = [
       `This entry: ${this.metric} ${this.#format(score, step)}`,
-      best !== score && `Your best that counts: ${this.#format(best, step)}`,
+      best !== score && `Your best that counts: ${this.#format(best, bestStep)}`,
       baseline && `Baseline: ${this.#format(baseline.score, baseline.step)}`,
       `${formatCount(left, "upload")} left today`,
     ];
@@ -303,12 +336,7 @@ class Status {
     return this.isClass ? text.replace(/(?<= )relayer/g, "scoring server") : text;
   }
 
-  // Four significant digits, but no decimals that are finer than the leaderboard's rounding step.
   #format(score, step = 0) {
-    const magnitude = (micro) => Math.floor(Math.log10(Math.abs((this.factor * micro) / 1e6)));
-    const decimals = Math.min(score ? Math.max(3 - magnitude(score), 0) : 0, -magnitude(step), 20);
-    const [unit, digits] = [10 ** -decimals, Math.max(decimals, 0)];
-    const value = Math.round((this.factor * score) / 1e6 / unit) * unit + 0;
-    return value.toLocaleString("en", { minimumFractionDigits: digits, maximumFractionDigits: digits });
+    return formatPublicScore((this.factor * score) / 1e6, (this.factor * step) / 1e6);
   }
 }

@@ -7,10 +7,12 @@ import * as gas from "../../../services/portal/wallet/gas.js";
 import { encodeLookup } from "../../../services/portal/wallet/lookup.js";
 import { IdIndex, readPredictions } from "../../../services/portal/wallet/predictions.js";
 import * as secrets from "../../../services/portal/wallet/secrets.js";
+import { formatPublicScore } from "../../../services/portal/wallet/texts.js";
 
 const toHex = (bytes) => Buffer.from(bytes).toString("hex");
 const functions = {
   ...secrets,
+  formatPublicScore,
   selectCounting,
   unpack: async (file) => toHex(await unpack(Buffer.from(file, "hex"), 1 << 20)),
   getGasLimits: () => gas,

@@ -11,7 +11,7 @@ from playwright.async_api import Page
 
 from tests.kit.chain.competition import Contest, prepare_contest
 from tests.kit.chain.market import ACCOUNTS, OWNER, TestMarket
-from tests.kit.portal.browser import open_tab
+from tests.kit.portal.browser import DEADLINE_MS, open_tab
 from tests.kit.portal.live import Wallet, open_live_site
 from tests.kit.portal.visitor import Visitor
 from tests.kit.relayer import RunningRelayer, run_relayer
@@ -41,17 +41,25 @@ class UploadScene:
         await self.visitor.tab.evaluate(DROP, text)
         return await submit_form(self.visitor.tab, **fields)
 
+    async def open_device(self, **options: str) -> Page:
+        """Open a tab with storage of its own. `options` are those of `Browser.new_context`."""
+        device = await self.visitor.tab.context.browser.new_context(reduced_motion="reduce", **options)
+        device.set_default_timeout(DEADLINE_MS)
+        return await device.new_page()
+
     async def download(self, label: str) -> Path:
         async with self.visitor.tab.expect_download() as started:
             await self.visitor.tab.get_by_text(label, exact=True).click()
         return await (await started.value).path()
 
 
-async def submit_form(tab: Page, **fields: str) -> str:
-    """Submit the chosen file with these fields, and return the result's text."""
+async def submit_form(tab: Page, *, answer: str = "", **fields: str) -> str:
+    """Submit the chosen file with these fields, press the dialog's button `answer`, and return the result's text."""
     for name, value in fields.items():
         await tab.fill(f"#upload [name={name}]", value)
     await tab.locator("#upload").get_by_role("button", name=re.compile("^Submit")).click()
+    if answer:
+        await tab.locator("dialog").get_by_role("button", name=answer).click()
     await tab.locator("#upload-text.callout").wait_for()
     return await tab.inner_text("#upload-status")
 

@@ -8,10 +8,7 @@ from zarathustra.core.competition import TaskKind
 from zarathustra.core.outcomes import SCORED, Outcome
 from zarathustra.core.reasons import Reason
 
-_OVERTAKEN: Final = (
-    "That costs the whole bond, or only one fee if the champion changed after the commit. In a market that was "
-    "deployed before Zarathustra 0.3, it always costs the whole bond."
-)
+_OVERTAKEN: Final = "That costs the whole bond, but may cost only one fee if the champion changed after the commit."
 _AFTER_MISS: Final = (
     "The bond comes back minus the fee unless the owner pays it. Try an entry with `zarathustra submission dry-run` "
     "(`project.dry_run(…)` in Python) before you submit it."

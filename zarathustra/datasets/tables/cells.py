@@ -18,6 +18,7 @@ MISSING: Final = frozenset(
 )
 BOOLEANS: Final = {"true": "1", "false": "0"}  # a boolean column is read as these numbers
 POINT, COMMA = ".", ","
+TWO_MEANINGS: Final = "has two meanings"  # ends the error for a number such as "1,234"
 MOST: Final = 0.8  # above this fraction of numbers or dates, a column's other values count as typos
 TYPICAL_OF: Final = 255  # cells, of which the median is shown
 _UNIT: Final = r"(?:US|[ACR])?\$|[€£¥₹₩₽￥]|USD|EUR|GBP|CHF|JPY|CNY|INR|CAD|AUD"
@@ -67,7 +68,7 @@ def find_decimal_mark(cells: Iterable[Cell], default: str | None) -> str:
     if found or ambiguous is None or default is not None:
         return next(iter(found), default or POINT)
     line, text = ambiguous
-    raise Avoidable(f"line {line}: {text!r} has two meanings", ": set `decimal` (--decimal) to '.' or ','")
+    raise Avoidable(f"line {line}: {text!r} {TWO_MEANINGS}", ": set `decimal` (--decimal) to '.' or ','")
 
 
 def write_with_point(text: str) -> str:

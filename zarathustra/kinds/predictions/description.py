@@ -6,7 +6,6 @@ from math import sqrt
 from typing import Final
 
 from zarathustra.core.formatting.sentences import join_names
-from zarathustra.core.types import ProjectId
 from zarathustra.formats.entry_traits import PREDICTIONS
 from zarathustra.formats.evaluators.goals import MAX_LOSS
 from zarathustra.formats.evaluators.holdout import BLOCKS
@@ -39,8 +38,7 @@ The host's files are in `{data}/`. Use any method and any hardware, and write `{
 ~~~~text
 An entry is a table with {columns}.
 ~~~~
-{links}
-If you win, publish the code that made your predictions, and run `zarathustra submission deliver {project_id} URL`."""
+{links}"""
 
 LINKS: Final = """
 The host keeps more data elsewhere. Download it, and compare its hash with the output of `sha256sum`:
@@ -110,7 +108,7 @@ def describe_columns(setup: PredictionFiles, metric: Metric) -> str:
     return f"the columns {join_names([*setup.id_columns, *list_columns(setup, metric)])}, for {meaning}"
 
 
-def describe_folder(project_id: ProjectId, setup: PredictionFiles, metric: Metric) -> str:
+def describe_folder(setup: PredictionFiles, metric: Metric) -> str:
     """Write the part of a project's brief that says how to make an entry."""
     links = "\n".join(f"- <{link.url}>: `{link.sha256}`" for link in setup.links)
     return FOLDER.format(
@@ -118,5 +116,4 @@ def describe_folder(project_id: ProjectId, setup: PredictionFiles, metric: Metri
         predictions=PREDICTIONS.file,
         columns=describe_columns(setup, metric),
         links=LINKS.format(links=links) if links else "",
-        project_id=project_id,
     )

@@ -14,17 +14,20 @@ from pathlib import Path
 from typing import Any, Final
 
 import numpy as np
+import pyarrow as pa
+import pyarrow.compute as pc
 
 from zarathustra.core.errors import Invalid
 from zarathustra.core.formatting.sentences import join_names
 from zarathustra.core.formatting.spreadsheets import escape_cell, unescape_cell
 from zarathustra.datasets.features import Rows, format_count
 from zarathustra.datasets.sources import MAX_TABLE_BYTES, read_cells
+from zarathustra.datasets.tables.cells import COMMA, TWO_MEANINGS
 from zarathustra.datasets.tables.columns import parse_columns
-from zarathustra.datasets.tables.table import INDEX_COLUMNS, RawTable, Request, find_column, refuse
+from zarathustra.datasets.tables.table import INDEX_COLUMNS, Avoidable, RawTable, Request, find_column, refuse
 from zarathustra.formats.metrics import Metric
 from zarathustra.formats.open_architecture import MAX_OUTPUT, OpenArchitecture
-from zarathustra.formats.preprocessing import Array, PredictionFiles
+from zarathustra.formats.preprocessing import Array, Columns, PredictionFiles
 from zarathustra.kinds.predictions.classes import could_be_class, match_classes, parse_value
 from zarathustra.kinds.predictions.description import (
     FAR_OFF,
@@ -272,8 +275,7 @@ def _find_target_columns(names: Sequence[str], targets: Sequence[str]) -> list[s
 
 def _read_numbers(raw: RawTable, names: Sequence[str], low: float, high: float, *, tolerance: float = 0) -> Array:
     """Read columns of numbers from `low` to `high`. A value that is outside by at most `tolerance` is clipped."""
-    chosen = replace(raw, cells=raw.cells.select(names))
-    columns = parse_columns(chosen, dict.fromkeys(names, "number"), default=raw.decimal).columns
+    columns = _parse_numbers(replace(raw, cells=raw.cells.select(names)))
     if nested := [name for name in names if columns[name].ndim > 1]:
         raise refuse(f"the column {nested[0]!r} holds lists, but needs one number in each row")
     values = np.column_stack([columns[name] for name in names]).astype(np.float64)
@@ -283,6 +285,20 @@ def _read_numbers(raw: RawTable, names: Sequence[str], low: float, high: float, 
         problem = "is empty or not finite" if np.isnan(value) else f"is {value:.10g}, but must be {low:g} to {high:g}"
         raise refuse(f"line {raw.lines[row]}: {names[column]!r} {problem}")
     return values.clip(low, high)
+
+
+def _parse_numbers(raw: RawTable) -> Columns:
+    """Parse every column as numbers. Raises Invalid if no cell shows whether "47,135" has a decimal comma."""
+    texts = (
+        cells for cells in raw.cells.columns if pa.types.is_string(cells.type) or pa.types.is_large_string(cells.type)
+    )
+    has_commas = any(pc.any(pc.match_substring(cells, COMMA)).as_py() for cells in texts)
+    default = None if has_commas else raw.decimal  # the commas between cells say nothing about those inside quotes
+    try:
+        return parse_columns(raw, dict.fromkeys(raw.cells.column_names, "number"), default=default).columns
+    except Avoidable as error:  # an entry has none of the options of `project init`
+        advice = ": write more decimals, or no separator" if error.plain.endswith(TWO_MEANINGS) else ""
+        raise refuse(error.plain + advice) from None
 
 
 def _read_class_probabilities(raw: RawTable, names: Sequence[str], template: Template) -> Array:

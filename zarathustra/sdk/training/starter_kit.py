@@ -248,7 +248,7 @@ async def build_starter_kit(
         limits = spec.open_architecture
         brief = replace(brief, ceilings=Ceilings(limits.max_bytes, limits.max_work), guide=find_guide(spec.attachments))
     if (setup := spec.prediction_files) and measure.metric in METRICS:
-        brief = replace(brief, predictions=describe_folder(project_id, setup, METRICS[measure.metric]))
+        brief = replace(brief, predictions=describe_folder(setup, METRICS[measure.metric]))
     if not spec.is_competition:
         brief = replace(brief, is_gated=await reader.market.find_gate(project_id) is not None)
     else:

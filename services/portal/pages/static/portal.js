@@ -69,6 +69,7 @@ async function refresh() {
     if (!shown || !known.has(part.id)) return reload();
     if (known.get(part.id).html !== part.html) shown.innerHTML = part.html;
   }
+  for (const id of known.keys()) if (!parts.some((part) => part.id === id)) document.getElementById(id)?.remove();
   decorate();
 }
 

@@ -44,7 +44,7 @@ from services.portal.schemas import (
     Submission,
     Token,
 )
-from zarathustra.chain.deployments.addresses import format_address
+from zarathustra.chain.deployments.addresses import format_address, parse_address
 from zarathustra.chain.port import Deployment
 from zarathustra.core.events import EntriesChosen, ModelRegistered, PayeeSet
 from zarathustra.core.project import SubmissionStatus
@@ -196,11 +196,20 @@ async def _read_ranks(connection: AsyncConnection, project: Project, account: by
     }
 
 
+async def read_credit(connection: AsyncConnection, account: str, token: str) -> str:
+    """Return the amount of a token that an account can withdraw."""
+    return (await _read_credits(connection, parse_address(account))).get(token, "0")
+
+
+async def _read_credits(connection: AsyncConnection, account: bytes) -> dict[str, str]:
+    document = await connection.scalar(select(accounts.c.document).where(accounts.c.account == account))
+    return msgspec.json.decode(document or b"{}", type=dict[str, str])
+
+
 async def _read_balances(
     connection: AsyncConnection, account: bytes, name: str, competitions: Sequence[Participation]
 ) -> tuple[Balance, ...]:
-    document = await connection.scalar(select(accounts.c.document).where(accounts.c.account == account))
-    credited = msgspec.json.decode(document or b"{}", type=dict[str, str])
+    credited = await _read_credits(connection, account)
     sums = {kind: Counter[str]() for kind in ("won", "withheld", "lost", "locked")}
     for competition in competitions:
         bonded = [claim for claim in competition.claims if (claim.payer or claim.author) == name]

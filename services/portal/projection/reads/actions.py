@@ -58,7 +58,7 @@ async def list_actions(connection: AsyncConnection, summary: AccountSummary, dep
         found += await _list_expiry_actions(connection, project, summary.account, clock)
     for owned in await list_owned(connection, summary.projects):
         found += [one for one in owned.actions if one not in found]  # an owner can also wait in the project's queue
-    found += [actions.build_withdrawal(balance) for balance in summary.balances if int(balance.credit)]
+    found += [actions.build_withdrawal(one.token, one.unit, one.credit) for one in summary.balances if int(one.credit)]
     dated = [one if one.block is None else replace(one, date=clock.estimate(one.block)) for one in found]
     return sorted(dated, key=lambda one: (not one.is_due, one.date or NEVER))
 

@@ -15,7 +15,7 @@ from zarathustra.core.errors import Invalid
 from zarathustra.core.events import ClaimMade, ClaimMoved, EntriesChosen, ModelRegistered
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Address
-from zarathustra.relaying.history import MAX_TIME, ChainEntries, ListedEntry, merge_entries
+from zarathustra.relaying.history import MAX_TIME, ChainEntries, EntryStatus, ListedEntry, merge_entries
 from zarathustra.relaying.responses import History, HistoryRow
 
 MAX_READ: Final = 10_000  # registrations; anyone can make them for any address
@@ -27,13 +27,29 @@ async def list_entries(connection: AsyncConnection, project: Project, account: A
         raise Invalid(Reason.NOT_FOUND, "the project is not a competition, so it has submissions instead of entries")
     if format_address(account) in await read_revoked(connection, project.project_id):
         return ()
-    histories = await read_reports(connection, HISTORY_PATH.format(project.project_id), History)
-    rows = [row for history in histories for row in history.rows if row.account == account]
+    rows = await _read_rows(connection, project.project_id, account)
     if all(row.public_score is None for row in rows) and (board := await read_board(connection, project.project_id)):
         best = (row for row in board.rows if row.account == account)  # a long history omits inactive accounts
         rows += [HistoryRow(account, None, min(row.uploaded_at, MAX_TIME), row.score) for row in best]
     registered = await _read_registered(connection, project.project_id, account)
     return merge_entries(rows, ChainEntries(registered, await _read_won(connection, project, account)))[::-1]
+
+
+async def needs_resending(connection: AsyncConnection, project_id: int, account: Address) -> bool:
+    """Return whether a relayer could not decrypt one of an account's registered entries."""
+    undecrypted = {row.commitment for row in await _read_rows(connection, project_id, account) if row.needs_model}
+    return bool(undecrypted) and not undecrypted.isdisjoint(await _read_registered(connection, project_id, account))
+
+
+async def is_left_with_relayers(connection: AsyncConnection, project: Project, account: Address) -> bool:
+    """Return whether relayers have all of an account's entries that count, so that they claim and reveal for it."""
+    counting = [one for one in await list_entries(connection, project, account) if one.status is EntryStatus.REGISTERED]
+    return bool(counting) and all(one.is_stored for one in counting)
+
+
+async def _read_rows(connection: AsyncConnection, project_id: int, account: Address) -> list[HistoryRow]:
+    histories = await read_reports(connection, HISTORY_PATH.format(project_id), History)
+    return [row for history in histories for row in history.rows if row.account == account]
 
 
 async def _read_registered(connection: AsyncConnection, project_id: int, account: Address) -> dict[bytes, int]:

@@ -10,7 +10,7 @@ from sqlalchemy import func, or_, select
 from sqlalchemy.ext.asyncio import AsyncConnection
 
 from services.portal.projection.reads.queries import Part, read_project, read_units, select_projects
-from services.portal.projection.reads.search import join_searched_text
+from services.portal.projection.reads.search import has_words, join_searched_text, split_words
 from services.portal.projection.tables import AMOUNT_DIGITS, IS_SHOWN, projects, state
 from services.portal.schemas import Page, Paid, Project
 from services.portal.tokens import COIN
@@ -38,7 +38,7 @@ class ProjectFilter:
             and self.kind in {"", find_kind(project)}
             and self.type in {"", get_type(project)}
             and self.token.lower() in {"", project.token}
-            and self.text.casefold() in join_searched_text(project.project_id, project.about)
+            and has_words(join_searched_text(project.project_id, project.about), split_words(self.text))
         )
 
 

@@ -15,6 +15,8 @@ from zarathustra.store.cid import BlockId
 MAX_SEARCHED: Final = 20_000  # projects, the newest first: anyone can publish them, and each search reads them all
 MAX_MATCHES: Final = 500
 MAX_EVENTS: Final = 100  # anyone can submit the same CID again and again
+MAX_WORDS: Final = 12  # of a search; each one scans every project's text
+PUNCTUATION: Final = "\"'“”.,;:!?()"
 BATCH: Final = 1_000  # projects in memory at a time
 
 
@@ -27,18 +29,33 @@ class Mention(NamedTuple):
     account: bytes | None
 
 
+def split_words(query: str) -> list[str]:
+    """Return the words of a search, without the punctuation around them."""
+    return [word.strip(PUNCTUATION) or word for word in _fold(query).split()][:MAX_WORDS]
+
+
+def has_words(text: str, words: Sequence[str]) -> bool:
+    """Return whether a text contains all `words` of a search, in any order, also as parts of longer ones."""
+    folded = _fold(text)
+    return all(word in folded for word in words)
+
+
+def _fold(text: str) -> str:
+    return text.casefold().replace("’", "'")  # phones type the curly apostrophe
+
+
 def join_searched_text(project_id: int, about: About | None) -> str:
-    """Return the text that a search looks at, case-folded: a project's number, title, description and tags."""
+    """Return the text that a search looks at: a project's number, title, description and tags."""
     texts = () if about is None else (about.title, about.description, *about.tags)
-    return f"{project_id} {' '.join(texts)}".casefold()
+    return f"{project_id} {' '.join(texts)}"
 
 
 async def search_projects(connection: AsyncConnection, texts: Sequence[str]) -> Sequence[Project]:
-    """Return the newest projects whose searched text contains all `texts`."""
-    wanted, found = [text.casefold() for text in texts], []
+    """Return the newest projects whose searched text contains all words of `texts`."""
+    words, found = split_words(" ".join(texts)), []
     async for row in _scan(connection, "metadata"):
         text = join_searched_text(row["id"], msgspec.json.decode(row["metadata"] or b"null", type=About | None))
-        if all(one in text for one in wanted):
+        if has_words(text, words):
             found.append(row["id"])
     return await read_projects(connection, found[:MAX_MATCHES])
 

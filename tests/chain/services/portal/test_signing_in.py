@@ -33,6 +33,8 @@ pytest_plugins = ["tests.kit.chain.anvil_fixture"]
 
 ADA, BEN = "Ada Okafor", "Bến O'Tran & <b>, Jr."
 NOBODY, UNNAMED = "Submit predictions", re.compile(r"Submit predictions as 0x\w{4}…\w{4}")
+FILLED_FIELDS = """[...new FormData(document.getElementById("upload"))]
+  .filter(([, value]) => value.name ?? value).map(([name]) => name)"""
 
 
 @dataclass
@@ -42,11 +44,6 @@ class Lab:
 
     def get_link(self, name: str) -> str:
         return self.codes[name].to_link(self.scene.visitor.site.url, name)
-
-    async def open_device(self, **options: str) -> Page:
-        device = await self.scene.visitor.tab.context.browser.new_context(reduced_motion="reduce", **options)
-        device.set_default_timeout(DEADLINE_MS)
-        return await device.new_page()
 
     async def fetch_counting(self, name: str) -> tuple[bytes, ...]:
         return tuple((await self.scene.contest.reader.holdout.fetch_choice(1, self.codes[name].address)).commitments)
@@ -75,7 +72,7 @@ async def submit(tab: Page, rmse: int, **fields: str) -> str:
 async def test_any_link_signs_everybody_else_out_and_loses_no_secret(
     lab: Lab, capfd: pytest.CaptureFixture[str]
 ) -> None:
-    left_open = await lab.open_device()
+    left_open = await lab.scene.open_device()
     tab, link = await left_open.context.new_page(), lab.get_link(BEN)
     page, _, fragment = link.partition("#")
     secret = format_secret(EcdsaSecretKey.from_int(7))
@@ -115,9 +112,24 @@ async def test_any_link_signs_everybody_else_out_and_loses_no_secret(
     assert COUNTS in await submit(left_open, 2_000, joinCode=link)
     assert [len(await lab.fetch_counting(name)) for name in (ADA, BEN)] == [0, 1]
 
+    await tab.goto(page)
+    file = {"name": "ben.csv", "mimeType": "text/csv", "buffer": b"id,price"}
+    await tab.set_input_files("#upload [name=predictions]", file)
+    await tab.fill("#upload [name=name]", "Ben")
+    await tab.check("#upload [name=isPicked]")
+    await tab.goto(page.replace("/enter", "/rules"))
+    await tab.get_by_role("button", name="Sign out").click()
+    await tab.go_back()
+    await shows(tab, NOBODY)
+    assert await tab.evaluate(FILLED_FIELDS) == []
+    await tab.fill("#upload [name=name]", "Ben")  # and leaves without signing in
+    await tab.goto(lab.get_link(ADA))
+    await shows(tab, f"Submit as {ADA}")
+    assert await tab.evaluate(FILLED_FIELDS) == []
+
 
 async def test_student_submits_by_name_until_the_local_time_that_she_sees(lab: Lab) -> None:
-    tab, sent = await lab.open_device(timezone_id="Asia/Kolkata"), []
+    tab, sent = await lab.scene.open_device(timezone_id="Asia/Kolkata"), []
     tab.on("request", lambda one: sent.append((one.url, one.headers, one.post_data_buffer)))
     await tab.goto(lab.get_link(ADA))
     await shows(tab, f"Submit as {ADA}")
@@ -141,7 +153,7 @@ async def test_student_submits_by_name_until_the_local_time_that_she_sees(lab: L
 
 async def test_better_entry_counts_if_two_devices_choose_at_once(lab: Lab) -> None:
     """One device's choice is held back until the other has finished. The worse entry's clock is ahead."""
-    better, worse = await lab.open_device(), await lab.open_device()
+    better, worse = await lab.scene.open_device(), await lab.scene.open_device()
     await worse.clock.set_system_time(datetime.now(ZoneInfo("UTC")).timestamp() + 3_600)
     for name, slow, fast in (ADA, worse, better), (BEN, better, worse):
         is_signed, may_arrive = asyncio.Event(), asyncio.Event()

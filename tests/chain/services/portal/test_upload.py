@@ -1,9 +1,11 @@
 """Browser tests of a visitor without a wallet, who enters a CSV file through real relayers on the real contracts."""
 
 import asyncio
+import re
 from collections.abc import AsyncIterator, Awaitable, Callable
 from contextlib import asynccontextmanager
 from dataclasses import replace
+from datetime import datetime
 from functools import partial
 from pathlib import Path
 from zipfile import ZipFile
@@ -11,13 +13,14 @@ from zipfile import ZipFile
 import numpy as np
 import pandas as pd
 import pytest
-from playwright.async_api import Route
+from playwright.async_api import Route, expect
 
 from devnet.parts.anvil import Anvil
 from services.relayer import scoring
 from tests.kit.chain.accounts import open_account
 from tests.kit.chain.competition import PRIZE_TERMS, TEST_SET
 from tests.kit.chain.market import ACCOUNTS, OWNER, TestMarket
+from tests.kit.portal.browser import DEADLINE_MS
 from tests.kit.portal.uploads import UploadScene, open_upload_scene
 from tests.kit.prediction_files import build, get_template, make_solution
 from tests.kit.relayer import fetch_balance, let_the_relayer_win, release_with_real_check
@@ -114,6 +117,49 @@ async def test_visitor_drops_a_file_sees_its_place_and_is_paid_without_coming_ba
         await until(is_paid)
 
 
+async def test_form_shows_the_wallet_that_another_browser_has_named_and_keeps_it(
+    anvil: Anvil, market: TestMarket, tmp_path: Path
+) -> None:
+    solution = make_solution(2_400, price=40 * NOISE)
+    draft, earlier = build(tmp_path, solution, metric="rmse", prize="1 ETH"), "0x" + "43" * 20
+
+    def write(factor: float) -> str:
+        return solution.assign(price=solution.price * factor).to_csv(index=False)
+
+    async with open_upload_scene(market, anvil.url, tmp_path, draft, PRIZE_TERMS, 390) as scene:
+        visitor, tab, wallet = scene.visitor, scene.visitor.tab, f"0x{WALLET.hex()}"
+        await visitor.open("/projects/1/enter")
+        assert "'47,135' has two meanings" in await scene.submit(solution.assign(price="47,135").to_csv(index=False))
+        refusal = await scene.submit(write(1.1), name="<Ada>", payee=earlier)
+        assert "A name starts with a letter or digit" in refusal
+        assert "127.0.0.1" not in refusal
+        assert [one.list_stored_models() for one in scene.relayers] == [[], []]
+        await tab.clear_console_messages()
+        score = re.search(r"This entry: RMSE (\S+)", await scene.submit(write(1.1), name="Ada"))[1]
+        secret = (await scene.download("Download the backup")).read_text()
+
+        other = replace(scene, visitor=replace(visitor, tab=await scene.open_device()))
+        await other.visitor.open("/projects/1/enter")
+        await other.visitor.press("Restore an account")
+        await other.visitor.confirm("Choose the backup file")
+        await other.visitor.choose("Backup file", secret.encode())
+        await other.visitor.finish(result="This browser now uses the account")
+        await other.visitor.sees(f"A prize for any of your entries goes to {earlier}")
+        assert "nothing was submitted" in await other.submit(write(1.1), payee=wallet, answer="Cancel")
+        assert f"goes to {wallet}" in await other.submit(write(1.1), answer="Change the wallet")
+
+        await tab.reload()
+        await visitor.inspect(f"A prize for any of your entries goes to {wallet}")
+        result = await scene.submit(write(1_000))
+        assert f"goes to {wallet}" in result
+        assert f"Your best that counts: {score} " in result
+        await expect(tab.locator("#own-entries").get_by_role("cell", name=score, exact=True)).to_be_visible(
+            timeout=DEADLINE_MS
+        )
+        account = compute_address(parse_secret(secret))
+        assert [(await one.client.fetch_status(1, account)).payee for one in scene.relayers] == [WALLET, WALLET]
+
+
 async def test_student_keeps_its_best_entry_through_failed_uploads_and_can_pick_another(
     anvil: Anvil, market: TestMarket, tmp_path: Path
 ) -> None:
@@ -177,6 +223,7 @@ async def test_student_keeps_its_best_entry_through_failed_uploads_and_can_pick_
             assert "Your entry counts" in await scene.submit(predict(6).to_csv())
         assert set(counting) == {4, 5}
         assert "This entry does not count" in await scene.submit(predict(0.01).to_csv())
+        assert b"If you win" not in (await visitor.site.ask("/projects/1/brief"))[2]
 
         code = parse_join_code(invitation.code).address
         await scene.relayers[1].client.revoke(1, code, partial(sign_digest, ACCOUNTS[OWNER]))  # not the board's keeper
@@ -216,8 +263,8 @@ async def test_entry_survives_cuts_a_forgotten_wallet_and_a_key_that_does_not_fi
         async def is_paid() -> bool:
             return await fetch_balance(contest, WALLET) >= PRIZE_TERMS.guaranteed
 
-        for noise in (2, 3):
-            assert DONE in await scene.submit(predict(noise).to_csv())
+        assert DONE in await scene.submit(predict(2).to_csv(), answer="Change the wallet")  # the field is still filled
+        assert DONE in await scene.submit(predict(3).to_csv())
         async with observe_cuts(scene, count_usable) as usable:
             assert "replaces an earlier one" in await scene.submit(predict(4).to_csv())
         assert set(usable) == {6}
@@ -278,11 +325,30 @@ async def test_visitor_without_a_wallet_gets_a_score_and_collects_the_prize_late
         visitor = scene.visitor
         await visitor.inspect("Preview and all files")
         await visitor.follow("Submit predictions")
-        assert "collect the prize under Account" in await scene.submit(predict(0.5).to_csv())
+        closing = await visitor.tab.locator("p", has_text="Closes").locator("time").get_attribute("datetime")
+        await scene.contest.warp(int(datetime.fromisoformat(closing).timestamp()) - 10 * 60)
+        result = await scene.submit(predict(0.5).to_csv())
+        assert "collect the prize under Account" in result
+        assert re.search("check in [1-5] minutes? that your entry still counts", result)
+        await visitor.tab.route("**/encrypted*", lambda route: route.fulfill(status=403, json={}))
+        assert "may not count" in await scene.submit(predict(3).to_csv())
+        await visitor.tab.clear_console_messages()
+        account = await visitor.tab.locator("#browser-account a").get_attribute("href")
         await release_with_real_check(scene.contest)
+        await visitor.site.wait_for(account, "Not yours: another account paid it")
+        await visitor.open(account.replace("/accounts", "/projects/1/entries"))
+        await visitor.sees("not counted")
+        assert "again" not in await visitor.tab.inner_text("#entries")
+        await visitor.open(account)
+        await visitor.inspect("you need not do anything")
+        assert not re.search("zarathustra |at stake", await visitor.tab.inner_text("main"))
         await let_the_relayer_win(scene.contest)
+        await visitor.site.wait_for(account, "Withdraw without gas")
         await visitor.follow("Account")
-        await visitor.follow("0x")
+        await visitor.inspect("Ready to withdraw 1")
+        await visitor.follow("Show my entries and winnings")
+        await visitor.inspect("Withdraw your balance")
+        assert await visitor.tab.locator(".todo button:visible").all_inner_texts() == ["Withdraw without gas"]
         await visitor.press("Withdraw without gas")
         await visitor.tab.get_by_label("Send to").fill(f"0x{WALLET.hex()}")
         await visitor.finish("Withdraw", result="was sent to")

@@ -29,6 +29,7 @@ from zarathustra.chain.sending.transactions import GAS_MARGIN_PERCENT
 from zarathustra.core.competition.counting import Candidate, select_counting
 from zarathustra.core.errors import Invalid
 from zarathustra.core.gas_costs import COMMIT, OPENING, PENDING_COMMIT_GAS, GasUse
+from zarathustra.formats.measures import format_number
 from zarathustra.formats.release_key import encrypt_entry, generate_key_pair
 from zarathustra.kinds.predictions.description import FAR_OFF, HARD_LABELS
 from zarathustra.kinds.predictions.entries import Template, convert_predictions
@@ -41,7 +42,7 @@ from zarathustra.store.unixfs import compute_cid
 ROWS, SHORT = 600, 30  # of a competition, and of the many variants of its file
 PUBLIC_INPUTS = save({"x": np.arange(64)[::-1, None] * 7})
 DEFERRED = "use the command line"
-FLAG_ADVICE = re.compile(r", or leave (a column|both) out.*|(?<=two meanings).*")  # the page has no flags
+FLAG_ADVICE = re.compile(r", or leave (a column|both) out.*")  # the page has no flags
 
 RANDOM = np.random.default_rng(0)
 NUMBERS, CHANCES = RANDOM.normal(size=ROWS) * 1e3, RANDOM.random(ROWS)
@@ -206,6 +207,24 @@ def test_both_readers_warn_of_a_likely_mistake(kind: str, columns: Any, warning:
     [result] = run_script(["convert", both.served, both.sample, file.hex()])
     assert result["warnings"] == [warning]
     assert summarize(result) == summarize(convert(file, both.template, tmp_path))
+
+
+def test_both_readers_ask_what_a_comma_before_three_digits_means(tmp_path: Path) -> None:
+    both = Comparison("number", tmp_path)
+    table = make_solution(ROWS, y=["47,135"] * ROWS)
+    files = [table.to_csv(index=False, sep=delimiter).encode() for delimiter in ",;"]
+    files += [edit_cell(table, -1, "47,1"), edit_cell(table, -1, "1,047,135")]
+    results = run_script(*(["convert", both.served, both.sample, file.hex()] for file in files))
+    assert [*map(summarize, results)] == [summarize(convert(file, both.template, tmp_path)) for file in files]
+    question = "line 2: '47,135' has two meanings: write more decimals, or no separator"
+    assert [result.get("error") for result in results] == [question, question, None, None]
+
+
+def test_form_rounds_public_scores_as_the_tables_do() -> None:
+    values = (0.0, 1.125, 1.375, 1.005, -0.001, 0.2925, 0.099996, 24_250.0, 24_350.0, 1_234_567.0)
+    cases = list(product(values, (0.0, 0.0005, -0.0125, 1.0, 243.1)))
+    shown = run_script(*(["formatPublicScore", *case] for case in cases))
+    assert shown == [format_number(*case) for case in cases]
 
 
 def test_class_names_are_scored_as_certain_predictions(tmp_path: Path) -> None:

@@ -294,3 +294,15 @@ async def test_pages_fit_the_screen_and_are_accessible(scene: Scene, width: int,
             assert not await tab.evaluate(overflows), path
             assert await list_violations(tab) == [], path
         assert await list_errors(tab) == []
+
+
+@pytest.mark.slow
+async def test_public_leaderboard_invents_neither_digits_nor_a_count_of_uploads(scene: Scene) -> None:
+    rows = (build_board_row(ADA, -2_500), build_board_row(BO, -290_000))
+    scene.relayer.responses[BOARD] = Board(1_024, False, rows, Baseline(-290_000, 10_000))
+    async with scene.open() as site, open_tab() as tab:
+        await read(site, PAGE, "0.0025")
+        await tab.goto(site.url + PAGE)
+        for account, cells in {ADA: ["0.0025", "3"], BO: ["0.29", "3"], CY: ["–", "–"]}.items():
+            row = tab.locator(f'tr[data-entrant="0x{account.hex()}"] td.number')
+            assert (await row.all_inner_texts())[:2] == cells

@@ -14,6 +14,7 @@ from playwright.async_api import expect
 from yarl import URL
 
 from services.portal.api.responses import build_middlewares
+from services.portal.client_wheel import WHEEL_PATH
 from services.portal.manual import HIDDEN_WEBSITE_LINK, Manual
 from tests.kit.portal.browser import DEADLINE_MS, list_errors, open_tab
 from tools.manual.__main__ import ARCHIVE, update_manual
@@ -23,6 +24,14 @@ from tools.paths import ROOT
 HEADER = (ROOT / "tools/manual/theme/partials/header.html").read_text()
 FILES = {"index.html": f"<script>start()</script>{HEADER}", "guides/host.html": "Host", "assets/search.js": "search()"}
 
+ANSWERS = {
+    "where do I get test ETH": "install.html#set-up-an-account",
+    "mac": "install.html#operating-systems",
+    "can I use a GPU": "guides/contribute.html#3-train",
+    "why was my model rejected": "guides/contribute.html#why-submit-stops",
+    "how much does it cost to submit": "guides/contribute.html#outcomes",
+}
+
 
 @pytest.fixture
 async def client(tmp_path: Path) -> AsyncIterator[TestClient]:
@@ -31,7 +40,7 @@ async def client(tmp_path: Path) -> AsyncIterator[TestClient]:
             archive.writestr(name, text)
     (tmp_path / "secret.txt").write_text("secret")
     app = web.Application(middlewares=build_middlewares(lambda _: None, lambda problem: problem.detail.encode()))
-    app.add_routes(Manual(tmp_path / "manual.zip").build_routes())
+    app.add_routes(Manual(lambda request: str(request.url.origin()), tmp_path / "manual.zip").build_routes())
     async with TestClient(TestServer(app)) as client:
         yield client
 
@@ -84,5 +93,16 @@ async def test_browser_searches_and_draws_diagrams_without_another_server(client
         await tab.keyboard.press("Enter")
         await tab.locator("#search-results a").first.click()
         await tab.wait_for_url("**/guides/maintenance.html#upgrade-an-operator")
+        await tab.goto(f"{website}docs/search.html")
+        found = {}
+        for question in ANSWERS:
+            await tab.get_by_label("Search the manual").fill(question)
+            found[question] = await tab.locator("#search-results a").first.get_attribute("href")
+        assert found == ANSWERS
+
+        await tab.goto(f"{website}docs/install.html")
+        commands = await tab.inner_text("article")
+        assert f"pip install {website.rstrip('/')}{WHEEL_PATH}\n" in commands
+        assert "example.org" not in commands
         assert await list_errors(tab) == []
     assert [url for url in requested if not url.startswith(website)] == []

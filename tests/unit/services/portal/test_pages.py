@@ -152,7 +152,7 @@ def test_score_to_beat_never_rounds_to_the_champions(to_beat, shown):
     assert f"{loss.value_beside(champion, to_beat)} {loss.value_beside(to_beat, champion)}" == shown
 
 
-def test_scores_in_one_column_have_the_same_decimals() -> None:
+def test_only_exact_scores_in_one_column_get_the_same_decimals() -> None:
     public = Metric().align([885_000, 880_000, None], Baseline(500_000, 10_000))
-    assert list(public.values()) == ["0.885", "0.880", "–"]
+    assert list(public.values()) == ["0.885", "0.88", "–"]
     assert list(Metric("RMSE", -1).align([-9_876_000, -10_123_000]).values()) == ["9.876", "10.123"]

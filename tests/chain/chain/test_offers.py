@@ -94,7 +94,9 @@ async def test_key_reaches_no_node_unless_the_market_would_take_it(market, monke
 async def test_late_key_is_held_back_and_the_win_is_undone(market):
     project_id = await open_project(market)
     sealed = await market.win_sealed(project_id, b"weights", publishes_key=False)
-    await market.rpc.call("anvil_mine", hex(KEY_BLOCKS - UNDO_MARGIN_BLOCKS - 1))
+    until = (await market.reader.fetch_withheld(project_id, sealed.index)).until
+    assert until == await market.tasks.fetch_block_number() + KEY_BLOCKS
+    await market.shorten_key_wait(project_id, sealed.index, blocks_left=UNDO_MARGIN_BLOCKS + 2)
     assert await market.reader.fetch_is_key_due(project_id, sealed.index)
 
     await market.rpc.call("anvil_mine", "0x1")
@@ -102,7 +104,7 @@ async def test_late_key_is_held_back_and_the_win_is_undone(market):
     with pytest.raises(Invalid, match="WithheldUntil"):
         await market.owner_market.undo_win(project_id, sealed.index)
 
-    await market.rpc.call("anvil_mine", hex(UNDO_MARGIN_BLOCKS))
+    await market.shorten_key_wait(project_id, sealed.index)
     assert await market.owner_market.undo_win(project_id, sealed.index)
     assert await market.reader.fetch_winners(project_id) == {}
 

@@ -11,6 +11,7 @@ from tests.kit.chain.intents import record_into
 from tests.kit.chain.projects import build_params
 from tests.kit.signing.operators import OperatorKeys
 from zarathustra.chain.abi import MODEL_SUBMISSION
+from zarathustra.chain.calls import ViewCall
 from zarathustra.chain.contracts import (
     CenterContract,
     GovernanceContract,
@@ -29,6 +30,7 @@ from zarathustra.chain.operator_sender import ChainTaskSender
 from zarathustra.chain.port import Deployment, Receipt
 from zarathustra.chain.reader import ChainTaskReader
 from zarathustra.chain.sending.transactions import Intent, Sender
+from zarathustra.chain.stored import RewardStatus
 from zarathustra.core.digests import (
     Domain,
     commitment,
@@ -72,6 +74,7 @@ FEE = Wei(ETHER // 100)
 BOND = Wei(3 * FEE)
 STAKE = Wei(10 * ETHER)
 PATIENCE_S = 2.0  # anvil increments the nonce a few milliseconds before it serves the receipt
+UNTIL_DIGITS = slice(-36, -26)  # of a WithheldReward's first word, which ends with `until`, `reward` and `status`
 SALT = b"\x5a" * 32
 
 # The first six keys of the public development mnemonic (`devnet.parts.anvil.DEV_MNEMONIC`).
@@ -254,6 +257,20 @@ class TestMarket:
         if publishes_key:
             assert await self.contributor_market.publish_key(project_id, sealed.index, sealed.key)
         return sealed
+
+    async def shorten_key_wait(self, project_id: ProjectId, index: SubmissionIndex, *, blocks_left: int = 0) -> None:
+        """Rewrite the block from which a win without a key can be undone. Mining KEY_BLOCKS would take many seconds."""
+        view = ViewCall(self.deployment.get_market(project_id), "withheldReward", (project_id, index))
+        until = (await self.reader.fetch_withheld(project_id, index)).until
+        old, new = (f"{block:010x}" for block in (until, await self.tasks.fetch_block_number() + blocks_left))
+        (read,) = (await self.rpc.call("eth_createAccessList", *view.to_call().params))["accessList"]
+        for slot in read["storageKeys"]:
+            word = await self.rpc.call("eth_getStorageAt", read["address"], slot, "latest")
+            if word[UNTIL_DIGITS] == old and word.endswith(f"{RewardStatus.AWAITING_KEY:02x}"):
+                changed = word[: UNTIL_DIGITS.start] + new + word[UNTIL_DIGITS.stop :]
+                await self.rpc.call("anvil_setStorageAt", read["address"], slot, changed)
+        await self.rpc.call("anvil_mine", "0x1")  # reads at a block's hash do not see the change before
+        assert (await self.reader.fetch_withheld(project_id, index)).until == int(new, 16)
 
     async def open_task(self) -> Task:
         """Return the one open task, and mine up to its seed block if needed."""

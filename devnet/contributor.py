@@ -166,7 +166,7 @@ async def submit_model(contributor: Client, project_id: ProjectId) -> Submission
         model = safetensors.numpy.save(tensors | halved)
         entered = await enter(contributor, TicketFolder(Path(tickets)), project_id, model, force=True)
     if (await contributor.reader.market.fetch_submission(project_id, entered.index)).parameters_cid:
-        print(f"A contributor revealed submission {entered.index}. A performer evaluates it, and the attesters vote.")
+        print(f"A contributor offered submission {entered.index}. A performer evaluates it, and the attesters vote.")
     return entered.index
 
 

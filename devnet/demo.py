@@ -10,7 +10,6 @@ import contextlib
 import time
 from collections.abc import Awaitable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
-from itertools import takewhile
 from pathlib import Path
 
 import aiohttp
@@ -26,12 +25,12 @@ from devnet.network import Devnet, Misbehaviour
 from devnet.running.children import run_python
 from devnet.running.ledger import GasUse, fetch_events, fetch_gas
 from devnet.running.progress import Progress
-from devnet.submitting import Entry, enter, enter_cid, submit, wait_for_release
+from devnet.submitting import submit, wait_for_release
 from devnet.traffic import Traffic, count_signing_sites, fetch_traffic
-from zarathustra.core.events import ChainEvent, ModelImproved, SubmissionCommitted, TaskRejected, TaskSubmitted
+from zarathustra.core.events import ChainEvent, TaskRejected, TaskSubmitted
 from zarathustra.core.outcomes import Outcome
 from zarathustra.core.project import Project, ProjectStatus, Submission
-from zarathustra.core.types import ZERO_ADDRESS, Cid, Micro, ProjectId, SubmissionIndex, Wei
+from zarathustra.core.types import ZERO_ADDRESS, Micro, ProjectId, SubmissionIndex, Wei
 from zarathustra.drafting.baselines.networks import build_random_parameters
 from zarathustra.formats.limits import MAX_REPORT_BYTES
 from zarathustra.sdk.audits.verdicts import check_evidence, collect_evidence
@@ -39,6 +38,7 @@ from zarathustra.sdk.network.client import Client, Reader, open_client
 from zarathustra.sdk.network.polling import wait_for_outcome, wait_for_project_open
 from zarathustra.sdk.operators.transactions import claim_fees
 from zarathustra.sdk.projects.definition import Terms
+from zarathustra.sdk.projects.models import fetch_model
 from zarathustra.sdk.publishing.owner import publish_project
 from zarathustra.sdk.submissions import contributor as sdk_contributor
 
@@ -140,14 +140,13 @@ async def run_demo(
             await training
         progress.say(f"project {project_id} is {project.status.name}, champion score {show(project.champion_score)}")
 
-        with progress.step("Contributor 1 commits to the trained model and reveals it"):
+        with progress.step("Contributor 1 seals the trained model and offers it"):
             await submit(first, project_id, trained)
         watching = asyncio.create_task(watch_outcomes(owner.reader, project_id, progress))
         stack.callback(watching.cancel)
-        with progress.step("Meanwhile contributor 2 commits to a worse model, contributor 3 to a copy of 1's"):
-            entries = await enter(second, project_id, worse), await enter_copy(third, project_id, of=IMPROVED)
-        for entry in entries:
-            await entry.reveal()
+        with progress.step("Contributor 2 offers a worse model; contributor 3 copies 1's once its key is public"):
+            await submit(second, project_id, worse)
+            await asyncio.wait_for(submit_copy(third, project_id, of=IMPROVED), SETTLE_SECONDS)
         submissions = await watching
         return await pay_and_check(devnet, progress, project_id, submissions, (first, second, third), others)
 
@@ -233,16 +232,15 @@ async def pay_and_check(
         )
     terms, expect = TERMS, outcomes.expect
     champion = await reader.market.fetch_champion_cid(project_id)
+    worse_offer = await reader.market.fetch_offer(project_id, WORSE)
     expect("the baseline opened the project", outcomes.project.status is ProjectStatus.OPEN)
     expect("submission 1 improved the champion", submissions[IMPROVED].outcome is Outcome.IMPROVED)
     expect("another evaluation of submission 1 finds the same", not any(problems.values()))
     expect("the champion is submission 1's model", champion == submissions[IMPROVED].parameters_cid)
     expect("its contributor withdrew bond and reward", won == terms.bond + terms.max_reward)
     expect("submission 2 is worse", submissions[WORSE].outcome is Outcome.WORSE)
-    if was_overtaken(events, project_id, WORSE):
-        expect("it was overtaken by 1, so it costs only the fee", worse_credit == terms.bond - terms.fee)
-    else:
-        expect("its contributor lost the bond", worse_credit == 0)
+    expect("its contributor lost only the fee", worse_credit == terms.bond - terms.fee)
+    expect("its key is not on chain, so it stays secret", worse_offer is not None and worse_offer.key is None)
     expect("the lying attester's share of the fees went to the treasury", treasury_credit > 0)
     expect("submission 3, the copy, improved nothing", submissions[COPY].outcome is Outcome.NOT_IMPROVED)
     expect("its contributor gets the bond back, less the fee", copied_credit == terms.bond - terms.fee)
@@ -254,13 +252,6 @@ async def pay_and_check(
     for text, is_met in {**competition.expectations, **market.expectations}.items():
         expect(text, is_met)
     return outcomes
-
-
-def was_overtaken(events: Sequence[ChainEvent], project_id: ProjectId, index: SubmissionIndex) -> bool:
-    """Return whether a submission was committed before another model became its project's champion."""
-    facts = [event.fact for event in events if event.project_id == project_id]
-    before = takewhile(lambda fact: not isinstance(fact, ModelImproved), facts)
-    return any(isinstance(fact, SubmissionCommitted) and fact.index == index for fact in before)
 
 
 async def shows_outcomes(
@@ -338,10 +329,10 @@ async def claim_and_withdraw_fees(devnet: Devnet) -> dict[int, Wei]:
     return {keys.number: fee for keys, fee in zip(devnet.operators, fees, strict=True)}
 
 
-async def enter_copy(client: Client, project_id: ProjectId, *, of: SubmissionIndex) -> "Entry":
-    """Start a submission that copies another contributor's already public weights."""
-    revealed = await client.reader.market.fetch_submission(project_id, of)
-    return await enter_cid(client, project_id, Cid(revealed.parameters_cid))
+async def submit_copy(client: Client, project_id: ProjectId, *, of: SubmissionIndex) -> None:
+    """Submit another contributor's model, which nobody can read before it has won."""
+    await wait_for_outcome(client.reader, project_id, of)
+    await submit(client, project_id, await fetch_model(client.reader, project_id, of))
 
 
 async def train(architecture: Path, parameters: Path) -> None:

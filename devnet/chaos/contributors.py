@@ -27,6 +27,7 @@ from zarathustra.sdk.submissions.tickets import TicketFolder
 
 COPY_EVERY: Final = 4
 PATIENT: Final = replace(TERMS, attempt_blocks=60)  # longer than any injected outage
+EXTENSIONS: Final = TERMS.bond // TERMS.fee  # an expiry fails the run
 WORSE_SCALE: Final = 3.0  # the scale of random weights, far from any useful model
 
 
@@ -82,7 +83,7 @@ async def contribute(devnet: Devnet, project_id: ProjectId, trained: bytes, pace
                 if "ticket" in error.details:
                     raise
                 continue  # the initial checks failed, so nothing was saved or paid
-            submission = await Extender(client, project_id, entered.index).wait_for_outcome()
+            submission = await Extender(client, project_id, entered.index, limit=EXTENSIONS).wait_for_outcome()
             entered.end(tickets, is_final=True)
             entries.append(Entry(project_id, entered.index, expected, submission.outcome, time.monotonic() - started))
     return entries

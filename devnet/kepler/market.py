@@ -17,16 +17,17 @@ from zarathustra.core.outcomes import Outcome
 from zarathustra.core.project import Submission
 from zarathustra.core.types import ProjectId, SubmissionIndex, Wei
 from zarathustra.formats.gain_texts import compute_progress, describe_next_step
-from zarathustra.formats.limits import MAX_PARAMETERS_BYTES
 from zarathustra.formats.measures import Measure
 from zarathustra.sdk.network.client import Client
 from zarathustra.sdk.network.polling import wait_for_outcome, wait_for_project_open
 from zarathustra.sdk.projects.definition import Terms
+from zarathustra.sdk.projects.models import fetch_model
 from zarathustra.sdk.publishing.folders import load_project
 from zarathustra.sdk.publishing.owner import publish_project
 from zarathustra.sdk.submissions.contributor import withdraw
 
 CONTRIBUTORS: Final = {"contributor 4": 2, "contributor 5": 6, "contributor 6": 2}  # each cuts the error by this factor
+PRICED_GAIN: Final = 170_000  # a quarter of a halving, in millionths; the owner cannot get a model for less
 PAY_TOLERANCE: Final = 0.25  # training overshoots a halving, and the proven gain depends on the test data
 
 
@@ -65,7 +66,7 @@ async def run_market(owner: Client, clients: Mapping[str, Client], work: Path, p
         with progress.step(f"Market: {name} trains the champion further; operators test it on fresh data"):
             path = work / f"kepler-{seed}.safetensors"
             await _train_champion(clients[name], project_id, path, factor=factor, seed=seed)
-            index = await submit(clients[name], project_id, path)
+            index = await submit(clients[name], project_id, path, price=terms.reward_rate * PRICED_GAIN)
             result = await wait_for_outcome(reader, project_id, index)
         settled[name] = index, result
         progress.say(f"{result.outcome.name}: {measure.format_change(result.champion_score, result.challenger_score)}")
@@ -89,8 +90,8 @@ async def run_market(owner: Client, clients: Mapping[str, Client], work: Path, p
 
 
 async def _train_champion(client: Client, project_id: ProjectId, path: Path, *, factor: float, seed: int) -> None:
-    cid = await client.reader.market.fetch_champion_cid(project_id)
-    champion = load(await client.reader.artefacts.fetch(cid, max_bytes=MAX_PARAMETERS_BYTES))
+    index = (await client.reader.market.fetch_stored_project(project_id)).champion_index
+    champion = load(await fetch_model(client.reader, project_id, index))
     save_file(await asyncio.to_thread(improve, champion, factor=factor, seed=seed), path)
 
 

@@ -29,10 +29,10 @@ def main() -> None:
     signer = Account.from_key(Account.decrypt(keystore, getpass()))
     w3 = Web3(HTTPProvider(arguments.node))  # add your middleware to it
     project = zarathustra.Zarathustra.from_web3(w3, signer).project(arguments.project)
-    trial = project.dry_run(arguments.model)  # free, whereas a worse model loses its bond
+    trial = project.dry_run(arguments.model)  # free, whereas a worse model costs a fee
     if trial.outcome in (zarathustra.Outcome.WORSE, zarathustra.Outcome.INVALID):
         raise SystemExit(repr(trial))
-    submission = project.submit(arguments.model, wait=True)
+    submission = project.submit(arguments.model, wait=True)  # its price is half of that dry run's reward
     print(submission.status)
 
 

@@ -3,7 +3,7 @@
 import json
 import os
 from dataclasses import replace
-from functools import cache, partial
+from functools import cache
 from pathlib import Path
 from tempfile import TemporaryDirectory
 from unittest.mock import patch
@@ -20,7 +20,6 @@ from zarathustra.chain.nodes.rpc import Rpc
 from zarathustra.sdk.network.client import Client
 from zarathustra.sdk.projects.definition import Artefacts
 from zarathustra.sdk.projects.folder import load_artefacts
-from zarathustra.signing.account_secret import derive_salt
 from zarathustra.signing.keys import EcdsaSecretKey
 
 MODEL = "from torch import nn\n\n\ndef build():\n    return nn.Linear(1, 1, bias=False)\n"
@@ -68,4 +67,4 @@ def compute_loss(model: bytes) -> float:
 
 def open_with_key(market: TestMarket, key: EcdsaSecretKey, rpc: Rpc | None = None) -> Client:
     """Open a client that has its key. One from `open_account` acts like an external wallet."""
-    return replace(open_account(market, key, rpc=rpc), derive_salt=partial(derive_salt, key))
+    return open_account(market, key, rpc=rpc).with_secret(key)

@@ -16,14 +16,14 @@ from tests.kit.simnet.projects import ARTEFACTS, BEST_PARAMETERS, FIRST, TERMS, 
 from tests.kit.sizes import sizes
 from zarathustra.chain.nodes.rpc import Call
 from zarathustra.core.errors import Retry
-from zarathustra.core.events import BondReturned, SubmissionExtended, TaskOpened
+from zarathustra.core.events import BondReturned, SubmissionExtended
 from zarathustra.core.outcomes import Outcome
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Cid, ProjectId, Wei
-from zarathustra.formats.limits import MAX_PARAMETERS_BYTES
 from zarathustra.formats.report import compute_scores
 from zarathustra.sdk.evaluation.dry_runs import Trial, build_trial, repeat_evaluation
 from zarathustra.sdk.network.client import Reader
+from zarathustra.sdk.projects.models import fetch_model
 from zarathustra.sdk.submissions.extending import Extender
 from zarathustra.sdk.submissions.flow import enter
 from zarathustra.sdk.submissions.retrying import Notice
@@ -54,18 +54,16 @@ class OwnersStore(OperatorStore):
 
 async def try_in_process(reader: Reader, project_id: ProjectId, model: bytes) -> Trial:
     """Do a dry run with the simnet's evaluator, because a sandboxed worker cannot run in simulated time."""
-    cid = await reader.market.fetch_champion_cid(project_id)
-    request = square_request(
-        champion=await reader.artefacts.fetch(cid, max_bytes=MAX_PARAMETERS_BYTES), challenger=model
-    )
+    project = await reader.market.fetch_project(project_id)
+    request = square_request(champion=await fetch_model(reader, project_id, project.champion_index), challenger=model)
     result, pairs = await repeat_evaluation(_score, request, ENGINE)
-    return build_trial(compute_scores(result), None, await reader.market.fetch_project(project_id), pairs)
+    return build_trial(compute_scores(result), None, project, pairs)
 
 
-async def contribute(net: Simnet, project_id: ProjectId, number: int, folder: Path) -> tuple[int, Cid, list[Notice]]:
+async def contribute(net: Simnet, project_id: ProjectId, number: int, folder: Path) -> tuple[int, Cid, Cid]:
     """Submit a model through an RPC node that keeps failing once the ticket is saved.
 
-    Every third model is a new best.
+    Every third model is a new best. Returns the index, and the CIDs of the plain and the sealed file.
     """
     notices, steps = list[Notice](), list[object]()
 
@@ -86,7 +84,7 @@ async def contribute(net: Simnet, project_id: ProjectId, number: int, folder: Pa
     options["force"] = number % 3 > 0  # an earlier winner can already have overtaken these
     entered = await enter(client, tickets, project_id, model, lambda *step: steps.append(step), **options)
     await Extender(client, project_id, entered.index, notify=notices.append).wait_for_outcome()
-    return entered.index, compute_cid(model), notices
+    return entered.index, compute_cid(model), entered.ticket.parameters_cid
 
 
 @sizes("contributors", 5, 16)
@@ -107,12 +105,14 @@ async def test_contributors_lose_at_most_a_fee_and_no_model_leaks_despite_outage
     returned = {fact.index: fact.amount for fact in net.facts(BondReturned)}
     assert len(returned) == contributors == (await net.fetch_project(project.project_id)).submission_count - 1
     assert min(returned.values()) == TERMS.bond - TERMS.fee
-    with_task = {fact.submission_index for fact in net.facts(TaskOpened)}
-    assert store.seen == {cid for index, cid, _ in entries if index in with_task}
-    outcomes = [(await net.fetch_submission(project.project_id, index)).outcome for index, *_ in entries]
-    assert set(outcomes) == {Outcome.IMPROVED, Outcome.UNREVEALED, Outcome.CANCELLED}
-    for outcome, (*_, notices) in zip(outcomes, entries, strict=True):
-        assert any(one.facts.get("plan") == "forfeit" for one in notices) == (outcome is Outcome.UNREVEALED)
+    assert store.seen <= {sealed for _, _, sealed in entries} - {plain for _, plain, _ in entries}
+    reader, outcomes = net.open_client(CONTRIBUTOR_KEYS[0]).reader, set()
+    for index, *_ in entries:
+        outcome = (await net.fetch_submission(project.project_id, index)).outcome
+        offer = await reader.market.fetch_offer(project.project_id, index)
+        assert (offer is not None and offer.key is not None) == (outcome is Outcome.IMPROVED)
+        outcomes.add(outcome)
+    assert outcomes - {Outcome.NOT_IMPROVED} == {Outcome.IMPROVED, Outcome.WORSE, Outcome.CANCELLED}
 
 
 async def test_client_pays_for_extensions_up_to_its_limit_if_there_is_no_verdict(net: Simnet, tmp_path: Path) -> None:
@@ -121,7 +121,7 @@ async def test_client_pays_for_extensions_up_to_its_limit_if_there_is_no_verdict
         await net.stop_operator(number)
     client = net.open_client(CONTRIBUTOR_KEYS[0])
     await enter(client, TicketFolder(tmp_path), project_id, BEST_PARAMETERS, score=try_in_process)
-    first = asyncio.create_task(Extender(client, project_id, FIRST).wait_for_outcome())
+    first = asyncio.create_task(Extender(client, project_id, FIRST, limit=2).wait_for_outcome())
 
     async def is_extended() -> bool:
         return bool(net.facts(SubmissionExtended))

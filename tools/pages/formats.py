@@ -3,6 +3,7 @@
 import json
 import re
 from collections.abc import Mapping
+from dataclasses import replace
 from pathlib import Path
 from typing import Any, Final
 
@@ -10,13 +11,14 @@ from tools.pages.markdown import build_list, build_page, build_paragraph, quote
 from tools.pages.schemas import Schema, build_schemas
 from zarathustra.core.outcomes import Code
 from zarathustra.core.reasons import Reason
-from zarathustra.core.types import Address, BlockNumber, Cid, ProjectId, TaskId
+from zarathustra.core.sealing import KEY_BYTES, Recipients
+from zarathustra.core.types import Address, BlockNumber, Cid, ProjectId, SetVersion, TaskId, Wei
 from zarathustra.formats import receipt
 from zarathustra.formats.evaluators import holdout
 from zarathustra.formats.nodes import Input
 from zarathustra.formats.open_architecture import Output, encode_open_architecture
 from zarathustra.formats.report import conclude
-from zarathustra.sdk.submissions.tickets import SALT_LENGTH, Ticket, encode_ticket
+from zarathustra.sdk.submissions.tickets import SALT_LENGTH, Seal, Ticket, encode_ticket
 from zarathustra.store.unixfs import compute_cid
 from zarathustra.wire.evaluator import EvaluateResult
 
@@ -31,6 +33,7 @@ MORE: Final[Mapping[str, str]] = {
     "report": "[Reports](../../spec/formats.md#reports) says how it is checked.",
     "receipt": "`zarathustra verify` writes and checks it.",
     "ticket": "`zarathustra submission submit` keeps one in the profile's folder before anything is paid.",
+    "ticket-2": "The sealed file is saved beside it, under the same name with the suffix `.safetensors`.",
     "network": "`zarathustra config init --network FILE` keeps one in a profile.",
 }
 MODULE: Final = {
@@ -94,7 +97,10 @@ def build_examples(root: Path) -> Mapping[str, str]:
         "evaluator-2": hidden,
         "architecture-4": MODULE,
     }
-    return {**files, "ticket": encode_ticket(ticket), **{name: _dump(one) for name, one in written.items()}}
+    seal = Seal(compute_cid(b"model"), b"\x44" * KEY_BYTES, Recipients(SetVersion(3), (b"\x55" * KEY_BYTES,)))
+    sealed = replace(ticket, seal=seal).with_price(Wei(2 * 10**17))
+    tickets = {"ticket": encode_ticket(ticket), "ticket-2": encode_ticket(sealed)}
+    return {**files, **tickets, **{name: _dump(one) for name, one in written.items()}}
 
 
 def _build_receipt(report: bytes) -> Mapping[str, object]:

@@ -11,7 +11,8 @@ from zarathustra.chain.deployments import deployment
 from zarathustra.core.limits import MAX_DATA_BYTES, MAX_TEST_SET_BYTES
 from zarathustra.core.outcomes import Code, Outcome
 from zarathustra.core.promotion import LEVEL, MIN_LEVEL, MIN_ROUNDS
-from zarathustra.core.types import MAX_SCORE_MICRO
+from zarathustra.core.sealing import KEY_BYTES
+from zarathustra.core.types import MAX_OPERATORS, MAX_SCORE_MICRO
 from zarathustra.formats import architecture, metadata, module_state, open_architecture, receipt, report
 from zarathustra.formats.engines import ENGINE_SPECS
 from zarathustra.formats.evaluators import augmentation, data_set, evaluator, expression, goals, holdout
@@ -73,6 +74,7 @@ def build_schemas() -> Mapping[str, Schema]:
         "report": build_report(),
         "receipt": build_receipt(),
         "ticket": build_ticket(),
+        "ticket-2": build_sealed_ticket(),
         "network": build_network(),
     }
 
@@ -531,6 +533,28 @@ def build_ticket() -> Schema:
             "salt": _hex(tickets.SALT_LENGTH, is_strict=False) | {"description": "hides the CID until the reveal"},
             "drawn_at": count
             | {"description": "the newest block when the ticket was made; the commit cannot be earlier"},
+        },
+        is_open=True,
+    )
+
+
+def build_sealed_ticket() -> Schema:
+    """Build the JSON Schema of `ticket/2`."""
+    key = _hex(KEY_BYTES, is_strict=False)
+    recipients = {"type": "array", "minItems": 1, "maxItems": MAX_OPERATORS, "items": key}
+    return _document(
+        "ticket/2",
+        "The secrets of a sealed model's submission. Anyone who sees it can find and decrypt the model.",
+        build_ticket()["properties"]
+        | {
+            "format": {"const": tickets.SEALED_FORMAT},
+            "parameters_cid": CID | {"description": "the CID of the sealed file"},
+            "model_cid": CID | {"description": "the CID of the plain model"},
+            "key": key | {"description": "decrypts the model"},
+            "operator_set": {"type": "integer", "minimum": 0, "description": "the set that the file is sealed for"},
+            "recipients": recipients | {"description": "the public keys of that set's operators, in the file's order"},
+            "price": {"type": "string", "pattern": "^[0-9]{1,29}$", "description": "the lowest reward, in wei"},
+            "is_price_stated": {"type": "boolean", "description": "false if a later dry run may change the price"},
         },
         is_open=True,
     )

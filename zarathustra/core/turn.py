@@ -1,6 +1,7 @@
 """Decides when a contributor's client uploads, reveals or abandons a committed model, and pays for evaluations.
 
-A model is uploaded only while operators have a task to evaluate it, or when revealing it would start such a task.
+A plain model is uploaded only while operators have a task to evaluate it, or when revealing it would start such a task.
+A sealed model is always due.
 """
 
 from dataclasses import dataclass
@@ -107,10 +108,12 @@ def choose_plan(
     return Plan.REVEAL if outcome is Outcome.NOT_IMPROVED and owner_pays_misses else Plan.WITHHOLD
 
 
-def limit_extensions(requested: int | None, *, bond: Wei, fee: Wei) -> int:
+def limit_extensions(requested: int | None, *, bond: Wei, fee: Wei, is_sealed: bool = False) -> int:
     """Return the maximum number of evaluation retries that a contributor prepays, at one fee each.
 
-    This is `requested` if given. Otherwise it is as many retries as would cost at most the submission's deposit
-    (`bond`).
+    This is `requested` if given. Otherwise a plain model gets as many retries as would cost at most the submission's
+    deposit (`bond`), because anybody could copy it after an expiry. A sealed model can simply be submitted again.
     """
-    return bond // fee if requested is None else requested
+    if requested is not None:
+        return requested
+    return 0 if is_sealed else bond // fee

@@ -13,7 +13,9 @@ import pytest_asyncio
 from devnet.example import load_artefacts
 from devnet.parts.anvil import Anvil
 from tests.kit.chain.accounts import TERMS
-from tests.kit.chain.market import ACCOUNTS, CONTRIBUTOR, TestMarket
+from tests.kit.chain.anvil import mine
+from tests.kit.chain.market import ACCOUNTS, CONTRIBUTOR, IMPROVED, TestMarket
+from tests.kit.chain.releases import on_unsealed_contracts
 from tests.kit.command_line import fill_folder, start_command
 from tests.kit.forked_cli import Command
 from tests.kit.waiting import until, within
@@ -23,7 +25,8 @@ from zarathustra.drafting.baselines.networks import build_random_parameters
 from zarathustra.sdk.network.client import open_client, open_reader
 from zarathustra.sdk.network.config import NetworkFile, save_network
 from zarathustra.sdk.submissions.contributor import commit, create_ticket, save_or_reuse_ticket
-from zarathustra.sdk.submissions.tickets import TicketFolder
+from zarathustra.sdk.submissions.tickets import TicketFolder, load_ticket
+from zarathustra.sdk.submissions.winner_key import KEEPER_BLOCKS
 
 pytest_plugins = ["tests.kit.chain.anvil_fixture"]
 
@@ -99,11 +102,12 @@ async def test_resume_after_an_interrupted_commit_pays_one_bond(shell: Shell, si
     resumed = await shell.run("resume")
     assert (resumed.status, resumed.err) == (0, "")
     assert "committed       submission 1 of project 1" in resumed.out
-    assert "revealed        submission 1" in resumed.out
+    assert "offered         submission 1" in resumed.out
     assert await shell.fetch_paid() - before == TERMS.bond
     assert shell.tickets == [ticket]  # kept until the submission is final
 
 
+@on_unsealed_contracts
 async def test_second_model_waits_for_its_turn_and_can_be_stopped(shell: Shell) -> None:
     assert (await shell.run("submit", "1", "model.safetensors", "--force")).status == 0
     assert not [*(shell.folder / TICKETS).glob("*.safetensors")]  # deleted once operators have the model
@@ -133,6 +137,21 @@ async def test_submit_reports_the_submissions_status_on_timeout(shell: Shell) ->
     error = json.loads(run.out)["error"]
     assert (run.status, error["reason"]) == (4, "still_running")
     assert (error["details"]["project_id"], error["details"]["index"]) == ("1", "1")
+
+
+async def test_wait_outlasts_a_win_until_it_has_published_the_key(shell: Shell, market: TestMarket) -> None:
+    offered = await shell.run("submit", "1", "model.safetensors", "--force", "--min-reward", "1 ETH", "--json")
+    key = load_ticket(shell.tickets[0]).key
+    await market.certify(IMPROVED)
+    early = await shell.run("resume", "--wait", "0", "--json")
+    assert (early.status, len(shell.tickets)) == (4, 1)
+
+    await mine(shell.rpc, KEEPER_BLOCKS)
+    done = await shell.run("resume", "--wait", "--json")
+
+    assert (json.loads(done.out)[0]["reward"]["status"], shell.tickets) == ("credited", [])
+    assert (await market.reader.fetch_offer(1, 1)).key == key
+    assert all(key.hex() not in run.out + run.err for run in (offered, early, done))
 
 
 async def test_list_suggests_retrying_later_when_the_node_is_unreachable(shell: Shell) -> None:

@@ -1,6 +1,7 @@
 """A minimal network that runs in a background thread, so that a test can run CLI commands in sequence.
 
-It has the contracts on anvil, an artefact store, and operators that certify every task as soon as it opens.
+It has the contracts on anvil, an artefact store, and operators that certify every task as soon as it opens, and
+publish winners' keys.
 """
 
 import asyncio
@@ -11,11 +12,15 @@ from pathlib import Path
 from threading import Event, Thread
 
 from tests.kit.chain.market import IMPROVED, Verdict, deploy_record, open_market
+from tests.kit.chain.winner_keys import publish_winners_key
 from tests.kit.store.stores import serve_store
 from tests.kit.waiting import DEADLINE_S
 from zarathustra.chain.nodes.rpc import HttpRpc
 from zarathustra.chain.reader import ChainTaskReader
+from zarathustra.core.limits import MAX_ARTEFACT_BYTES
 from zarathustra.sdk.network.config import PROCESSOR_ENGINES, NetworkFile
+from zarathustra.store.endpoints import list_endpoints
+from zarathustra.store.fetch import Fetcher
 
 POLL_SECONDS = 0.05
 
@@ -35,7 +40,7 @@ def run_network(url: str, folder: Path) -> Iterator[NetworkFile]:
 
 
 async def _run(url: str, folder: Path, started: "Future[NetworkFile]", stop: Event) -> None:
-    async with serve_store(folder) as store_url, HttpRpc([url]) as rpc:
+    async with serve_store(folder) as store_url, HttpRpc([url]) as rpc, Fetcher(list_endpoints(store_url, ())) as store:
         record = await deploy_record(rpc)
         market = open_market(rpc, record)
         await market.register_operators()
@@ -46,4 +51,7 @@ async def _run(url: str, folder: Path, started: "Future[NetworkFile]", stop: Eve
             for task_id in await reader.fetch_open_tasks():
                 task = await reader.fetch_task(task_id)
                 await market.certify(IMPROVED if task.submission_index else Verdict())
+                if await market.reader.fetch_offer(task.project_id, task.submission_index):
+                    file = await store.fetch(task.input.challenger_cid, max_bytes=MAX_ARTEFACT_BYTES)
+                    await publish_winners_key(market, task, file)
             await asyncio.sleep(POLL_SECONDS)

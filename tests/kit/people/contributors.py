@@ -19,6 +19,7 @@ from unittest.mock import patch
 from tests.kit.chain.accounts import publish
 from tests.kit.chain.hooked_rpc import HookedRpc
 from tests.kit.chain.market import ETHER, IMPROVED, WORSE, Verdict, open_market
+from tests.kit.chain.winner_keys import publish_winners_key, read_as_operator
 from tests.kit.free_entry.chain import Chain, Network
 from tests.kit.line_project import LINE_TERMS, build_artefacts, build_model, compute_loss, open_with_key
 from tests.kit.people.history import Result
@@ -179,7 +180,7 @@ class Contributors:
 
     async def _judge(self, model: bytes) -> Outcome:
         champion = await self._fetch(await self._market.reader.fetch_champion_cid(self._project))
-        gain = compute_loss(champion) - compute_loss(model)
+        gain = compute_loss(read_as_operator(champion)) - compute_loss(model)
         if gain == 0:
             return Outcome.NOT_IMPROVED
         return Outcome.IMPROVED if gain > 0 else Outcome.WORSE
@@ -187,7 +188,9 @@ class Contributors:
     async def _evaluate(self) -> None:
         if await self._market.tasks.fetch_open_tasks():
             task = await self._market.open_task()
-            await self._market.certify(VERDICTS[await self._judge(await self._fetch(task.input.challenger_cid))])
+            file = await self._fetch(task.input.challenger_cid)
+            await self._market.certify(VERDICTS[await self._judge(read_as_operator(file))])
+            await publish_winners_key(self._market, task, file)
 
     async def _finish_queue(self) -> None:
         """Have everybody with a pending submission run `submit` again, which must empty the queue."""
@@ -210,7 +213,7 @@ class Contributors:
         return [stored.outcome for stored in own.values()]
 
     async def _fetch(self, cid: str) -> bytes:
-        return await self._market.artefacts.fetch(cid, max_bytes=1_000)
+        return await self._market.artefacts.fetch(cid, max_bytes=2_000)
 
     def _note(self, person: Contributor, text: str) -> None:
         self._result.log.append(f"{person.name} {text}")

@@ -43,6 +43,7 @@ PARSERS: Mapping[str, Callable[[str], object]] = {
     "evaluator-2": lambda text: parse_evaluator(text.encode(), "exact"),
     "metadata": lambda text: parse_metadata(text.encode()),
     "ticket": parse_ticket,
+    "ticket-2": parse_ticket,
     "network": lambda text: parse_network_file(text, ROOT),
 }
 # Documents that use more features of each format than the examples do.

@@ -76,6 +76,7 @@ def test_model_is_revealed_after_a_late_rival_only_if_its_bond_and_reward_are_sa
 
 def test_default_extension_fees_total_at_most_the_bond() -> None:
     assert [limit_extensions(requested, bond=45, fee=10) for requested in (None, 0, 9)] == [4, 0, 9]
+    assert [limit_extensions(requested, bond=45, fee=10, is_sealed=True) for requested in (None, 9)] == [0, 9]
 
 
 @pytest.mark.parametrize(

@@ -32,13 +32,23 @@ def model_argument(command: F) -> F:
         "--force",
         is_flag=True,
         help="Go on even if the training rows show that the entry is no better than a constant, or was misread, "
-        "or if you may lose the bond or half of your reward. It skips the dry run before the bond is paid.",
+        "or if you may lose the bond or half of your reward. It skips the dry run before the bond is paid, unless a "
+        "Python evaluator needs one for the price.",
     )
     @wraps(command)
     def with_model(*args: Any, parameters: Path, fitted_on: Path | None, force: bool, **options: Any) -> Any:
         return command(*args, parameters=ModelFile(parameters, force, fitted_on), **options)
 
     return cast(F, with_model)
+
+
+min_reward_option = click.option(
+    "--min-reward",
+    metavar="AMOUNT",
+    help="Your model's price in a continuous project, such as '0.2 ETH'. A smaller reward is a miss, which keeps the "
+    "model secret. By default, half of the dry run's reward. It is required if the project has a Python evaluator and "
+    "no dry run is possible.",
+)
 
 
 async def prepare_model(reader: Reader, project_id: int, file: ModelFile, steps: Steps) -> CheckedModel:

@@ -18,13 +18,13 @@ from zarathustra.cli.context import (
     network_option,
     signing_options,
 )
-from zarathustra.cli.contributor.checking import ModelFile, model_argument, prepare_model
+from zarathustra.cli.contributor.checking import ModelFile, min_reward_option, model_argument, prepare_model
 from zarathustra.cli.contributor.session import tickets_option
 from zarathustra.cli.running import act, read
 from zarathustra.core.types import Address, ProjectId
 from zarathustra.files.user_files import reserve_file
 from zarathustra.sdk.network.config import Network
-from zarathustra.sdk.submissions.sponsored import encode_entry, load_entry, pay_entry, prepare_entry, sign_entry
+from zarathustra.sdk.submissions.sponsored import load_entry, pack_entry, pay_entry, prepare_entry, sign_entry
 from zarathustra.sdk.submissions.tickets import TicketFolder
 
 
@@ -33,6 +33,7 @@ from zarathustra.sdk.submissions.tickets import TicketFolder
 @model_argument
 @click.argument("payer", type=ADDRESS)
 @click.argument("file", type=NEW_FILE)
+@min_reward_option
 @tickets_option
 @account_options
 @network_option
@@ -44,12 +45,15 @@ def consent(
     parameters: ModelFile,
     payer: Address,
     file: Path,
+    min_reward: str | None,
 ) -> None:
     """Sign an entry for the file ENTRY, so that the account PAYER can pay its bond, and write it to FILE.
 
-    The submission and its reward stay yours, and FILE reveals nothing about the model. You need no ETH for this. Once
-    the bond is paid, reveal the model with `zarathustra submission resume`, or use `sign-reveal` to let the payer do
-    it.
+    The submission and its reward stay yours, and the payer cannot read the model. You need no ETH for this. FILE has
+    the sealed model and its signed offer, so the payer does the rest.
+
+    A project with a gate, or on an older market, takes a plain model, which FILE lacks. Once the bond is paid, reveal
+    it with `zarathustra submission resume`, or use `sign-reveal` to let the payer do it.
     """
     content = read(network, lambda reader: prepare_model(reader, project_id, parameters, Steps(as_json=False))).content
     key = account.unlock()
@@ -57,9 +61,11 @@ def consent(
         ticket = act(
             network,
             key,
-            lambda client: prepare_entry(client, tickets, ProjectId(project_id), content, force=parameters.force),
+            lambda client: prepare_entry(
+                client, tickets, ProjectId(project_id), content, force=parameters.force, min_reward=min_reward
+            ),
         )
-        write(encode_entry(sign_entry(key, ticket, payer)))
+        write(pack_entry(sign_entry(key, ticket, payer, tickets)))
     echo_rows({"signed": file, "payer runs": f"zarathustra submission pay-entry {shlex.quote(str(file))}"})
 
 
@@ -67,7 +73,11 @@ def consent(
 @click.argument("file", type=FILE)
 @signing_options
 def pay(network: Network, account: Account, file: Path, as_json: bool) -> None:
-    """Pay the bond for the entry in FILE, which its author made with `sign-entry`. Any refund goes to you."""
+    """Pay the bond for the entry in FILE, which its author made with `sign-entry`. Any refund goes to you.
+
+    A sealed model is then uploaded and offered. If that is interrupted, run the command again at once, or you lose the
+    fee. It never pays twice.
+    """
     entry = load_entry(file)
     index = act(network, account.unlock(), lambda client: pay_entry(client, entry))
     document = {"project_id": entry.project_id, "index": index, "author": entry.author}

@@ -38,7 +38,7 @@ from zarathustra.core.formatting.amounts import Token, format_cost, format_ether
 from zarathustra.core.formatting.dates import format_date
 from zarathustra.core.offers import describe_wins_left
 from zarathustra.core.outcomes import SCORED, Outcome
-from zarathustra.core.project import Project, SubmissionStatus
+from zarathustra.core.project import Project
 from zarathustra.core.rewards import Ledger
 from zarathustra.core.timeline import Step, count_attempts_from_one
 from zarathustra.core.types import ProjectId, SubmissionIndex
@@ -98,9 +98,16 @@ def quote(network: Network, account: Account | None, project_id: int, as_json: b
     warnings = read(network, lambda reader: fetch_contributor_warnings(reader, ProjectId(project_id)))
     is_full = read(network, lambda reader: is_queue_full(reader, ProjectId(project_id)))
     kept = "the owner pays the fee" if params.owner_pays_misses else f"you pay {token.format(params.fee)}"
+    is_sealed = read(network, lambda reader: reader.market.fetch_is_sealed(ProjectId(project_id)))
+    refund = "refunded if your model wins or narrowly misses"
+    failure = "a worse or invalid model loses the bond"
+    if is_sealed:
+        refund = f"refunded, minus at most the fee of {token.format(params.fee)}"
+        failure = "your model stays secret"
+        kept += ", unless your price causes the miss" if params.owner_pays_misses else ""
     rows = {
-        "bond": f"{token.format(found.payment)}; refunded if your model wins or narrowly misses",
-        "after a miss": f"{kept}; a worse or invalid model loses the bond",
+        "bond": f"{token.format(found.payment)}; {refund}",
+        "after a miss": f"{kept}; {failure}",
         "gas": f"at most {format_cost(found.gas_cost)}",
         "reward": f"none: {found.offer.obstacle}" if found.offer.obstacle else won,
         **({"cap": cap} if cap else {}),
@@ -110,6 +117,7 @@ def quote(network: Network, account: Account | None, project_id: int, as_json: b
         **({"warning": " ".join(warnings)} if warnings else {}),
     }
     document = {"project_id": project_id, "bond": found.payment, "gas_cost": found.gas_cost, **terms, **offer}
+    document |= {"is_sealed": is_sealed}
     document |= {"warnings": warnings, "is_queue_full": is_full, "balance": found.balance, "token": found.token}
     echo_command_result(add_amounts(document), rows, as_json=as_json)
 
@@ -196,18 +204,22 @@ async def follow_progress(
     seconds: float | None,
     as_json: bool,
 ) -> Progress:
-    """Print each stage until the submission is final. Raises Retry(STILL_RUNNING) after `seconds`."""
+    """Print each stage until the submission is finished. Raises Retry(STILL_RUNNING) after `seconds`."""
     try:
         return await follow(
             fetch,
-            describe=lambda progress: count_attempts_from_one(progress.status),
-            is_done=lambda progress: progress.submission.status is SubmissionStatus.FINAL,
+            describe=_describe_status,
+            is_done=lambda progress: progress.is_finished,
             seconds=seconds,
             as_json=as_json,
         )
     except Retry as error:
         details = {**error.details, "project_id": project_id, "index": index}
         raise Retry(error.reason, error.message, **details) from error
+
+
+def _describe_status(progress: Progress) -> str:
+    return "won; waiting for the model's key" if progress.is_key_awaited else count_attempts_from_one(progress.status)
 
 
 def print_outcome(steps: Steps, progress: Progress, measure: Measure = UNKNOWN_MEASURE) -> None:
@@ -248,7 +260,9 @@ def _describe_result(progress: Progress, measure: Measure) -> dict[str, object]:
     reward = progress.reward
     amount = str(reward.amount) if reward and reward.status != "returned" else None
     lost = None if progress.lost_bond_wei is None else str(progress.lost_bond_wei)
-    return {**describe_verdict(progress.submission, measure), "reward_wei": amount, "lost_bond_wei": lost}
+    price = None if progress.price is None else str(progress.price)
+    amounts = {"reward_wei": amount, "lost_bond_wei": lost, "price_wei": price}
+    return {**describe_verdict(progress.submission, measure), **amounts}
 
 
 def _find_note(network: Network, progress: Progress) -> Note | None:
@@ -263,7 +277,7 @@ def _echo_progress(progress: Progress, *, role: str) -> None:
     rows = {
         "submission": f"{progress.index} of project {progress.project_id}",
         role: "none: this is the check of the test set" if is_check else format_data(submission.contributor),
-        "status": count_attempts_from_one(progress.status),
+        "status": _describe_status(progress),
         "file": submission.parameters_cid or "hidden until the reveal",
     }
     echo_rows({**rows, "report": progress.report_cid} if progress.report_cid else rows)

@@ -31,7 +31,10 @@ def print_notice(steps: Steps, notice: Notice) -> None:
 async def print_reveal(reader: Reader, project_id: ProjectId, index: SubmissionIndex, steps: Steps) -> None:
     """Check on chain whether the submission was revealed, and print the result."""
     place = f"submission {index} of project {project_id}"
-    if await retry(lambda: is_revealed(reader, project_id, index), partial(print_notice, steps)):
+    notify = partial(print_notice, steps)
+    if await retry(lambda: reader.market.fetch_offer(project_id, index), notify):
+        steps.add("offered", f"{place}, sealed until it wins")
+    elif await retry(lambda: is_revealed(reader, project_id, index), notify):
         steps.add("revealed", place)
     else:
         steps.add("not revealed", f"{place} has ended without a reveal")

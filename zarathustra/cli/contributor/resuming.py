@@ -34,6 +34,7 @@ from zarathustra.sdk.submissions.notes import NAME_HINT, send_saved_note
 from zarathustra.sdk.submissions.progress import Progress, fetch_progress
 from zarathustra.sdk.submissions.retrying import Notice, retry
 from zarathustra.sdk.submissions.tickets import Ticket, TicketFolder
+from zarathustra.sdk.submissions.winner_key import KeyPublisher
 
 
 @dataclass(frozen=True)
@@ -213,17 +214,22 @@ def print_commit_progress(steps: Steps, path: Path, standing: Standing) -> None:
 async def follow_submission(
     client: Client, tickets: TicketFolder, entered: Entered, steps: Steps, wait: float | None, extensions: int | None
 ) -> bool:
-    """Print a submission's progress for up to `wait` seconds, and return whether it is final.
+    """Print a submission's progress for up to `wait` seconds, and return whether it is finished.
 
-    If the operators' evaluation is about to time out, this pays a fee for another one, at most `extensions` times.
+    If the operators' evaluation is about to time out, this pays a fee for another one, at most `extensions` times. It
+    also publishes a winner's key if no keeper does.
     """
     project_id, index, notify = entered.ticket.project_id, entered.index, partial(print_notice, steps)
     await print_reveal(client.reader, project_id, index, steps)
     extender = Extender(client, project_id, index, limit=extensions, notify=notify)
+    publisher = KeyPublisher(client, project_id, index, entered.ticket.key, notify)
 
     async def fetch() -> Progress:
         await extender.extend_if_due()
-        return await fetch_progress(client.reader, project_id, index)
+        progress = await fetch_progress(client.reader, project_id, index)
+        if progress.is_key_awaited and not await publisher.publish_if_due():
+            return await fetch_progress(client.reader, project_id, index)
+        return progress
 
     if wait is None:
         progress = await retry(fetch, notify)
@@ -231,8 +237,7 @@ async def follow_submission(
         fetch_patiently = partial(retry, OncePerBlock(client.reader.rpc, fetch), notify, seconds=wait)
         progress = await follow_progress(fetch_patiently, project_id, index, seconds=wait, as_json=steps.as_json)
     steps.note(status=progress.status)
-    is_final = progress.submission.status is SubmissionStatus.FINAL
-    if is_final:
+    if progress.submission.status is SubmissionStatus.FINAL:
         print_outcome(steps, progress, await fetch_measure(client.reader, project_id))
         await send_saved_note(client, tickets, entered.ticket, index, notify)
         if progress.reward and client.reader.network.relayers:
@@ -241,6 +246,8 @@ async def follow_submission(
             notify(Notice("share", f"`{command}` {effect}, and {NAME_HINT}"))
     elif wait is None:
         steps.add("then run", f"zarathustra submission watch {project_id} {index}")
-        if client.reader.deployment.get_release(project_id).protects_contributors:
+        if entered.ticket.seal is not None:
+            notify(Notice("you may leave", "operators do the rest, and a reward goes to your account"))
+        elif client.reader.deployment.get_release(project_id).protects_contributors:
             notify(Notice("or", f"`{GO_ON} --wait`, which also keeps your place if operators give no verdict"))
-    return is_final
+    return progress.is_finished

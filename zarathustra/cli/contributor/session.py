@@ -162,12 +162,14 @@ def describe_standing(standing: Standing | Position, block_seconds: float = ETHE
         return "no bond is paid, unless the transaction is still pending"
     if standing.status is SubmissionStatus.FINAL:
         return f"submission {index} is final: {standing.outcome.name}"
+    is_offer = standing.ticket.offer is not None
     if not standing.is_unfinished:
-        return f"submission {index} is revealed; the operators do the rest"
+        return f"submission {index} is {'offered' if is_offer else 'revealed'}; the operators do the rest"
     if last is None:
         return f"submission {index} is committed; it is revealed when its turn comes"
     left = format_blocks(max(0, last - standing.head), block_seconds)
-    return f"submission {index} is committed; reveal it by block {last}, within {left}, or the bond is lost"
+    step, stake = ("offer", "fee") if is_offer else ("reveal", "bond")
+    return f"submission {index} is committed; {step} it by block {last}, within {left}, or the {stake} is lost"
 
 
 def to_facts(path: Path, ticket: Ticket, standing: Standing | Position | None) -> dict[str, object]:

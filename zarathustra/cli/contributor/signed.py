@@ -40,7 +40,7 @@ from zarathustra.system.atomic_files import PRIVATE
     "--upload",
     is_flag=True,
     help="Upload the model now instead of putting it into FILE. Whoever runs the gateways or the upload service "
-    "can then read it even if it is never evaluated.",
+    "can then read a plain model even if it is never evaluated.",
 )
 @tickets_option
 @account_options
@@ -48,9 +48,10 @@ from zarathustra.system.atomic_files import PRIVATE
 def sign(
     network: Network, account: Account, tickets: TicketFolder, project_id: int, index: int, file: Path, upload: bool
 ) -> None:
-    """Sign the reveal of submission INDEX and write it to FILE, so that somebody else can send it at your turn.
+    """Sign the offer or reveal of submission INDEX and write it to FILE, so that somebody else can send it.
 
-    FILE contains your model, so give it only to somebody you trust. They run `submission send-reveal FILE`.
+    They run `submission send-reveal FILE`. They can neither read a sealed model nor change its price. But FILE shows
+    them a plain model, so give that only to somebody you trust.
     """
     key = account.unlock()
     session = Session(network, key, tickets)
@@ -58,6 +59,8 @@ def sign(
     async def sign_and_save_reveal(client: Client) -> None:
         ticket = await _find_unrevealed(client.reader, session, project_id, index)
         path, model = tickets.find_parameters(ticket), None
+        if path is None and ticket.seal is not None:
+            raise Invalid(Reason.BAD_TICKET, "the ticket's entry is missing: submit its file again")
         if upload or path is None:  # with no local copy, this only calls the pinning service
             await upload_model(client, ticket, path)
         else:
@@ -84,7 +87,7 @@ async def _find_unrevealed(reader: Reader, session: Session, project_id: int, in
 @account_options
 @network_option
 def send(network: Network, account: Account, tickets: TicketFolder, file: Path) -> None:
-    """Wait for the turn of the submission in FILE, and reveal it. Your account pays only the gas."""
+    """Send the offer in FILE at once, or a plain model's reveal at its turn. Your account pays only the gas."""
     signed, steps = load_reveal(file), Steps(as_json=False)
 
     async def send_and_print_reveal(client: Client) -> None:

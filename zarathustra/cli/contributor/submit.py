@@ -24,7 +24,7 @@ from zarathustra.cli.context import (
     optional_account_options,
     wrap,
 )
-from zarathustra.cli.contributor.checking import ModelFile, model_argument, prepare_model
+from zarathustra.cli.contributor.checking import ModelFile, min_reward_option, model_argument, prepare_model
 from zarathustra.cli.contributor.competition import compete, register_model
 from zarathustra.cli.contributor.free_entry import create_entrant, entry_options, payer_option
 from zarathustra.cli.contributor.notices import INDENT, print_engine_warning, print_notice
@@ -41,6 +41,7 @@ from zarathustra.sdk.network.client import Client
 from zarathustra.sdk.network.config import Network
 from zarathustra.sdk.projects.scoring import is_in_competition
 from zarathustra.sdk.submissions.flow import enter
+from zarathustra.sdk.submissions.pricing import require_no_price
 from zarathustra.sdk.submissions.tickets import TicketFolder
 
 
@@ -52,7 +53,8 @@ def wait_option(command: F) -> F:
         metavar="[SECONDS]",
         is_flag=False,
         flag_value=inf,
-        help="Wait for the outcome. If SECONDS is given, give up after that time, with exit status 4.",
+        help="Wait for the outcome, and until a sealed winner's key is on chain. If SECONDS is given, give up after "
+        "that time, with exit status 4.",
     )
     return option(command)
 
@@ -61,14 +63,15 @@ extensions_option = click.option(
     "--max-extensions",
     type=click.IntRange(min=0),
     help="If operators give no verdict, pay one fee each for at most this many more evaluations to stay first in the "
-    "queue. By default, as many as the bond would cover. In a competition, one bond covers six of them, so more "
-    "need further bonds, and the default is at most twelve.",
+    "queue. By default, none for a sealed model, and otherwise as many as the bond would cover. In a competition, one "
+    "bond covers six of them, so more need further bonds, and the default is at most twelve.",
 )
 
 
 @click.command(cls=SectionedCommand)
 @click.argument("project_id", type=ID)
 @model_argument
+@min_reward_option
 @entry_options
 @click.option(
     "--note",
@@ -91,7 +94,7 @@ def submit(
     entry: EntryOptions,
     as_json: bool,
     note: str,
-    **waiting: Any,
+    **options: Any,
 ) -> None:
     """Submit ENTRY, a file or the folder of `save_pretrained`, to a project.
 
@@ -105,16 +108,19 @@ def submit(
     without a prize, a relayer does the rest, as long as it keeps running. Otherwise the entry stays on your machine,
     and you must run `zarathustra submission resume --wait` once the test set is released.
 
-    In a continuous project, this first makes a dry run in the sandbox, and stops if the entry would lose its bond. Then
-    it pays the bond, waits for the submission's turn, and reveals the entry. An entry that cannot beat a new champion
-    at its turn is forfeited for one fee and stays private. Once the bond is paid, the command retries through outages
-    until the reveal deadline. If the queue is full, --wait also waits for a free slot.
+    In a continuous project, this first makes a dry run in the sandbox, and stops if the entry is worse or invalid. Then
+    it pays the bond, and offers the entry sealed, so that only operators can read it until it wins. You can then leave.
+    Once the bond is paid, the command retries through outages until the offer's deadline. If the queue is full, --wait
+    also waits for a free slot.
+
+    A project with a gate, or on an older market, takes a plain entry instead. The command then waits for the
+    submission's turn, and forfeits an entry that cannot beat a new champion for one fee.
 
     If the command is interrupted, run `submission resume`, which never pays twice. Repeating `submit` with the same key
     and file also continues a pending submission, on any machine. But once that is final, `submit` reports its verdict,
     and can pay a new bond.
     """
-    steps, wait, max_extensions = Steps(as_json=as_json), waiting["wait"], waiting["max_extensions"]
+    steps, wait, max_extensions = Steps(as_json=as_json), options["wait"], options["max_extensions"]
     with _add_nothing_paid_note(steps):
         if note and read(network, lambda reader: is_in_competition(reader, ProjectId(project_id))):
             entry = replace(entry, note=note)
@@ -130,6 +136,7 @@ def submit(
             if usage is not None:
                 steps.add("size", wrap(usage.describe(), indent=INDENT), usage=asdict(usage))
             if await is_in_competition(client.reader, ProjectId(project_id)):
+                require_no_price(ProjectId(project_id), options["min_reward"])
                 await register_model(client, tickets, ProjectId(project_id), content, steps, entry)
                 await compete(client, tickets, ProjectId(project_id), steps, wait, max_extensions)
                 steps.finish()
@@ -147,6 +154,7 @@ def submit(
                 force=parameters.force,
                 queue_seconds=wait or 0,
                 note=note,
+                min_reward=options["min_reward"],
             )
             is_final = await follow_submission(client, tickets, entered, steps, wait, max_extensions)
             steps.finish()
@@ -183,8 +191,8 @@ def resume(
     the rest. It tells you when you can go offline, and warns you if they fail to claim. After --pay-to you do not need
     this command, but it checks that the relayers still have your entry, and sends it again if not.
 
-    In a continuous project, this commits and reveals your submissions, the most urgent first. It never pays a bond that
-    you asked another account to pay with `sign-entry`.
+    In a continuous project, this commits and offers or reveals your submissions, the most urgent first. It publishes a
+    winner's key if no operator has. It never pays a bond that you asked another account to pay with `sign-entry`.
 
     The command fails if something is due that it cannot do, for example if this account has a bond at stake whose
     ticket is on another machine.

@@ -5,8 +5,11 @@ from types import MappingProxyType
 from typing import Final
 
 from zarathustra.core.competition import TaskKind
+from zarathustra.core.formatting.amounts import Token
 from zarathustra.core.outcomes import SCORED, Outcome
+from zarathustra.core.project import RewardRule
 from zarathustra.core.reasons import Reason
+from zarathustra.core.rewards import RewardTerms, compute_reward
 
 _OVERTAKEN: Final = "That costs the whole bond, but may cost only one fee if the champion changed after the commit."
 _AFTER_MISS: Final = (
@@ -50,6 +53,36 @@ MEANINGS: Final[Mapping[Outcome, str]] = MappingProxyType(
             "interrupted, run `zarathustra submission resume` before the reveal deadline."
         ),
     }
+)
+
+_ONE_FEE: Final = "The bond comes back minus the fee"
+_TRY_FIRST: Final = (
+    "Try an entry with `zarathustra submission dry-run` (`project.dry_run(…)` in Python) before you submit it."
+)
+# In a project that takes sealed models, no outcome costs more than one fee.
+SEALED_MEANINGS: Final[Mapping[Outcome, str]] = MappingProxyType(
+    {
+        **MEANINGS,
+        Outcome.WORSE: f"The entry is clearly worse than the champion. {_ONE_FEE}. {_TRY_FIRST}",
+        Outcome.INVALID: f"Operators could not score the entry. {_ONE_FEE}. {_TRY_FIRST}",
+        Outcome.UNAVAILABLE: f"No operator could fetch the entry. {_ONE_FEE}. Submit it again.",
+        Outcome.EXPIRED: (
+            f"None of its tasks got a verdict in time. {_ONE_FEE} if no machine could finish the entry, and otherwise "
+            "in full. A sealed model is still secret, so submit it again."
+        ),
+        Outcome.UNREVEALED: (
+            f"The entry was not offered in time. {_ONE_FEE}. Submit it again, and if `submit` is interrupted, run "
+            "`zarathustra submission resume` at once."
+        ),
+    }
+)
+AWAITING_KEY: Final = (
+    "The entry is the new champion. Its reward waits until the model's key is on chain. Operators publish that within "
+    "a few blocks, and `zarathustra submission resume --wait` does if they do not."
+)
+WIN_UNDONE: Final = (
+    "The entry won, but the win was undone, because its key or an earlier winner's was not published in time. The "
+    "bond came back, no reward is paid, and the model is still secret. Submit it again."
 )
 
 _FALSE_CLAIM: Final = "The claim loses its bond, and the next best claim gets its turn."
@@ -121,11 +154,13 @@ def explain_outcome(
     is_claim: bool = False,
     kind: TaskKind = TaskKind.OTHER,
     miss: str = "",
+    is_sealed: bool = False,
 ) -> str:
     """Explain a submission's outcome and what to do next.
 
     `reason` is the reason in the evaluation report, if any. Set `is_claim` for a submission in a competition, and
     `kind` if operators check that competition's test set. `miss` says why a model got NOT_IMPROVED, if that is known.
+    Set `is_sealed` if the project takes sealed models.
     """
     if miss:
         return f"{miss} {_AFTER_MISS}"
@@ -133,6 +168,22 @@ def explain_outcome(
         meaning = f"{_CHECK} {_CHECK_MEANINGS.get(outcome, _UNUSABLE)}"
     elif kind is TaskKind.CLAIM:
         meaning = _CHECKED_CLAIM_MEANINGS[outcome]
+    elif is_sealed:
+        meaning = SEALED_MEANINGS[outcome]
     else:
         meaning = (CLAIM_MEANINGS if is_claim else MEANINGS)[outcome]
     return meaning if reason is None else f"{reason.code}: {reason.long} {meaning}"
+
+
+def explain_refused_win(terms: RewardTerms, *, gain: int, price: int, token: Token) -> str:
+    """Say why a sealed model got NOT_IMPROVED, although its proven gain reaches the project's minimum."""
+    uncapped, has_price = compute_reward(terms, gain), price > 0 and terms.reward_rule is not RewardRule.FIXED
+    if has_price and uncapped < price:
+        why = f"its gain earns at most {token.format(uncapped)}, which is below its price of {token.format(price)}"
+    elif terms.reward_rule is RewardRule.CAPPED:
+        left = f"less than its price of {token.format(price)}" if has_price else "no reward"
+        why = f"the project has already paid for some of that progress, and the cap leaves {left}"
+    else:
+        why = "that champion's win was undone during the evaluation"
+    cure = ", with a lower `min_reward` (--min-reward) if you accept less" if has_price else ""
+    return f"The model beat the champion, but {why}. It is still secret, and you can submit it again{cure}."

@@ -24,8 +24,9 @@ class Reward:
 
     Attributes:
         amount: The reward in wei, or in the smallest unit of `token`.
-        status: "withheld" during the dispute period, "disputed" until a dispute is decided, "due" once you can withdraw
-            it, "credited" once it was added to your credit, or "returned" if a dispute took it back.
+        status: "awaiting_key" until a sealed model's key is on chain, "withheld" during the dispute period, "disputed"
+            until a dispute is decided, "due" once you can withdraw it, "credited" once it was added to your credit, or
+            "returned" if the win was overturned or undone.
         withdrawable_at: The estimated Unix time from which you can withdraw it, while it is withheld or disputed.
         until_block: The block from which that time is estimated.
     """
@@ -34,7 +35,7 @@ class Reward:
     index: SubmissionIndex
     amount: Wei
     token: Token
-    status: Literal["withheld", "disputed", "due", "credited", "returned"]
+    status: Literal["awaiting_key", "withheld", "disputed", "due", "credited", "returned"]
     withdrawable_at: int | None = None
     until_block: BlockNumber | None = None
 
@@ -45,7 +46,9 @@ class Reward:
             condition = ", unless the open dispute succeeds" if self.status == "disputed" else ""
             return f"{won}; it can be withdrawn {when}{condition}"
         if self.status == "returned":
-            return f"{won} went back to the pool after a dispute"
+            return f"{won} went back to the pool after a dispute, or because a key was missing"
+        if self.status == "awaiting_key":
+            return f"{won} waits for the model's key; `zarathustra submission resume --wait` publishes it"
         return f"{won} is {self.status}; `zarathustra account withdraw` (`account.withdraw()` in Python) pays it out"
 
 
@@ -69,7 +72,8 @@ async def fetch_withheld_rewards(reader: Reader, account: Address) -> list[Rewar
     async def search(project_id: ProjectId) -> list[Reward | None]:
         async with slots:
             project = await reader.market.fetch_stored_project(project_id)
-            may_withhold = project.dispute_blocks and project.champion_index
+            awaits_keys = reader.deployment.get_release(project_id).seals_models
+            may_withhold = (project.dispute_blocks or awaits_keys) and project.champion_index
             if not may_withhold or (await reader.holdout.fetch_competition(project_id)).deadline:
                 return []
             own = await reader.market.fetch_submissions_of(project_id, account)
@@ -106,6 +110,8 @@ async def _find_withheld(
     if withheld.status is RewardStatus.NONE:
         return None
     head, token = await fetch_head(reader.rpc), await reader.tokens.fetch(project.token)
+    if withheld.status is RewardStatus.AWAITING_KEY:
+        return Reward(project_id, index, withheld.reward, token, "awaiting_key")
     if head.number >= withheld.until:
         return Reward(project_id, index, withheld.reward, token, "due")
     seconds = head.timestamp_s + int((withheld.until - head.number) * await fetch_block_seconds(reader.rpc))

@@ -16,11 +16,11 @@ from zarathustra.sdk.api.connection import Connection
 from zarathustra.sdk.network.client import Client
 from zarathustra.sdk.network.polling import wait_for_outcome
 from zarathustra.sdk.projects.scoring import is_in_competition
-from zarathustra.sdk.submissions.extending import Extender, extend
-from zarathustra.sdk.submissions.flow import Entered, find_ticket, resume_submission
-from zarathustra.sdk.submissions.notes import send_saved_note
-from zarathustra.sdk.submissions.progress import Progress, fetch_progress, log_reward
+from zarathustra.sdk.submissions.extending import extend
+from zarathustra.sdk.submissions.flow import Entered, find_ticket, resume_submission, wait_until_settled
+from zarathustra.sdk.submissions.progress import Progress, fetch_progress
 from zarathustra.sdk.submissions.tickets import TicketFolder
+from zarathustra.sdk.submissions.winner_key import KeyPublisher
 from zarathustra.telemetry.user_warnings import warn_user
 
 
@@ -65,9 +65,9 @@ class SubmissionHandle:
         return self.progress.reward
 
     def reveal(self) -> None:
-        """Wait for the submission's turn and reveal the model. It is safe to call this more than once.
+        """Upload and offer a sealed model at once, or reveal a plain one at its turn. It is safe to repeat this.
 
-        If the model cannot beat a new champion by then, it is forfeited for one fee and stays private. For another
+        A plain model that cannot beat a new champion by then is forfeited for one fee and stays private. For another
         account's submission, this only logs a warning.
 
         Raises:
@@ -90,10 +90,13 @@ class SubmissionHandle:
     def wait(self, *, timeout: float | None = None, max_extensions: int | None = None) -> Outcome:
         """Reveal the model if that is still due, and wait for the final outcome.
 
+        After a sealed model's win, this also waits until its key is on chain, and publishes it if no operator does.
+
         Args:
             timeout: Give up after this many seconds. Call again soon: the model may still have to be revealed.
             max_extensions: If operators give no verdict in time, pay one fee each for at most this many further
-                evaluations, to stay first in the queue. By default, as many as the bond would cover.
+                evaluations, to stay first in the queue. By default, none for a sealed model, and otherwise as many as
+                the bond would cover.
 
         Raises:
             Invalid: The model is not revealed yet, and this machine does not have the ticket that `commit` saved.
@@ -102,12 +105,10 @@ class SubmissionHandle:
 
         async def reveal_and_wait(client: Client, tickets: TicketFolder) -> Outcome:
             entered = await self._reveal(client, tickets)
-            if entered is None:
-                return (await wait_for_outcome(client.reader, self.project_id, self.index)).outcome
-            final = await Extender(client, self.project_id, self.index, limit=max_extensions).wait_for_outcome()
-            await log_reward(client.reader, self.project_id, self.index)
-            await send_saved_note(client, tickets, entered.ticket, self.index)
-            entered.end(tickets, is_final=True)
+            if entered is not None:
+                return (await wait_until_settled(client, tickets, entered, max_extensions=max_extensions)).outcome
+            final = await wait_for_outcome(client.reader, self.project_id, self.index)
+            await KeyPublisher(client, self.project_id, self.index, key=None).wait()
             return final.outcome
 
         return self.network.act(lambda client, tickets: asyncio.wait_for(reveal_and_wait(client, tickets), timeout))

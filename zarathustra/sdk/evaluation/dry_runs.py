@@ -18,7 +18,7 @@ from zarathustra.core.outcomes import SCORED, Code, Outcome
 from zarathustra.core.project import Project
 from zarathustra.core.promotion import ModelRun, Scores
 from zarathustra.core.reasons import LaterReason, Reason
-from zarathustra.core.rewards import Ledger, compute_reward, compute_unpaid, is_paid_for
+from zarathustra.core.rewards import Ledger, compute_payout, compute_reward, compute_unpaid, is_paid_for
 from zarathustra.core.statistics.worst_half import compute_standard_error, pool_scores
 from zarathustra.core.types import ZERO_ADDRESS, Address, Micro, ProjectId, Seed, Wei
 from zarathustra.files.weights import fit_submission
@@ -97,7 +97,7 @@ class Trial:
         challenger_score: Your model's score. The gain is this minus `champion_score`.
         gain_lower_bound: The lower confidence bound of the gain. The model wins if it is at least `min_gain`.
             With a goal, it is the gain on the worse half of the test, and 0 or less means only that none is proven.
-        gain_upper_bound: The upper confidence bound of the gain. With a goal, it only decides whether the bond is lost.
+        gain_upper_bound: The upper confidence bound of the gain. With a goal, it only decides whether a model is WORSE.
         promotion_chance: The estimated probability that the model becomes the champion, over all random seeds.
         drawings: The number of seeds that this estimate is based on.
         measure: The metric, which converts the scores to its own unit.
@@ -105,7 +105,7 @@ class Trial:
         usage: The model's size and computing cost, compared with the project's limits if its architecture is open.
         late_place: After the release, the `place` that the model would have had among a competition's `entrants`.
         best_reward: What a perfect model would earn now in a continuous project.
-        warnings: Sentences on a lost bond, clipped losses, the cap, a noisy test, a missing sandbox, or missing funds.
+        warnings: Sentences on a wasted bond or fee, clipped losses, the cap, noise, no sandbox, or missing funds.
         next_step: In a project with a goal, a sentence on what the next halving or step from the champion earns.
         cap_loss: The expected share of the reward, from 0 to 1, that the cap takes because its progress is paid for.
         examples: In a text project, a few new prompts with the owner's answers and your model's completions.
@@ -190,12 +190,13 @@ async def try_model(reader: Reader, project_id: ProjectId, parameters: bytes, *,
     else:
         with reporting_progress("trying your model against the champion"):
             trial = await _try_against_champion(project, artefacts, request, trust_owner=trust_owner)
-        record.save_dry_run(compute_cid(parameters), trial.outcome)
+        reward = predict_reward(project, trial)
+        record.save_dry_run(compute_cid(parameters), trial.outcome, reward)
         if trial.outcome in LOSES_BOND:
-            bond = (await reader.tokens.fetch(project.params.token)).format(project.params.bond)
-            trial = _warn_of_lost_bond(trial, bond, artefacts.base)
-        if trial.outcome in SCORED:
-            trial = _add_rewards(trial, project, await fetch_best_offer(reader, project_id, artefacts.spec.measure))
+            trial = _warn_of_loss(trial, await _describe_loss(reader, project_id, project), artefacts.base)
+        if reward is not None:
+            offer = await fetch_best_offer(reader, project_id, artefacts.spec.measure)
+            trial = _add_rewards(trial, reward, project, offer)
         if trial.best_reward and has_goal(artefacts.evaluator):
             token = await reader.tokens.fetch(trial.token)
             step = describe_next_step(
@@ -246,8 +247,20 @@ async def _try_against_champion(
     return replace(trial, scored_on=scored_on, warnings=warnings)
 
 
-def _warn_of_lost_bond(trial: Trial, bond: str, base: bytes) -> Trial:
-    warnings = [f"Submitting this model would lose your bond of {bond}."]
+def predict_reward(project: Project, trial: Trial) -> Wei | None:
+    """Return what a dry run's scores earn in a continuous project if it has the funds, or None without scores."""
+    return compute_payout(project.params, Ledger.of(project), trial) if trial.outcome in SCORED else None
+
+
+async def _describe_loss(reader: Reader, project_id: ProjectId, project: Project) -> str:
+    token = await reader.tokens.fetch(project.params.token)
+    if await reader.market.fetch_is_sealed(project_id):
+        return f"cost you the fee of {token.format(project.params.fee)}"
+    return f"lose your bond of {token.format(project.params.bond)}"
+
+
+def _warn_of_loss(trial: Trial, loss: str, base: bytes) -> Trial:
+    warnings = [f"Submitting this model would {loss}."]
     if trial.outcome is Outcome.WORSE and base and read_metadata(base).keys() & {ADAPTER_CONFIG, ADAPTERS_NOTE}:
         warnings.append(OTHER_FROZEN_WEIGHTS)
     return replace(trial, warnings=(*trial.warnings, *warnings))
@@ -279,10 +292,9 @@ def check_cap_loss(trial: Trial) -> list[str]:
     ]
 
 
-def _add_rewards(trial: Trial, project: Project, offer: Offer) -> Trial:
+def _add_rewards(trial: Trial, earned: Wei, project: Project, offer: Offer) -> Trial:
     can_pay = not replace(offer, best_reward=None).obstacle
-    unpaid = compute_unpaid(project.params, Ledger.of(project), trial.challenger_score)
-    reward = compute_reward(project.params, trial.gain_lower_bound, unpaid=unpaid) if can_pay else Wei(0)
+    reward = earned if can_pay else Wei(0)
     best = max(reward, offer.reward)  # on this seed, the champion may have scored worse than on chain
     warnings = trial.warnings if best else (*trial.warnings, f"Nothing can be won now: {offer.obstacle}.")
     return replace(trial, reward=reward, best_reward=best, token=project.params.token, warnings=warnings)

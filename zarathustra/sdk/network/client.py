@@ -15,7 +15,9 @@ from zarathustra.chain.reader import ChainTaskReader
 from zarathustra.chain.sending.transactions import DEFAULT_POLL_S, Intent, Sender
 from zarathustra.chain.sending.wallet import UserAccountSender
 from zarathustra.chain.token_reader import TokenReader
+from zarathustra.core.sealing import Seller
 from zarathustra.core.types import Address, Cid, Digest, EcdsaSignature, ProjectId
+from zarathustra.formats.sealed_model import derive_model_key
 from zarathustra.gateways.pool import GatewayPool, open_pool
 from zarathustra.sdk.network.config import Network
 from zarathustra.sdk.network.files import NetworkFiles
@@ -69,7 +71,8 @@ class Client:
     `writer` uploads files to the user's own IPFS node, and is None without such a node. `pinning` is an optional IPFS
     pinning service, which keeps a copy of each model that the account makes public. `sign` signs the digest of a
     message for a relayer, and is None if the account's signer signs only transactions. `derive_salt` returns the
-    salt of a commitment, and is None if a wallet keeps the key to itself.
+    salt of a commitment, and `derive_model_key` the key of a sealed model. Both are None if a wallet keeps the
+    account's key to itself.
     """
 
     reader: Reader
@@ -81,6 +84,13 @@ class Client:
     pinning: PinningService | None = None
     sign: Callable[[Digest], EcdsaSignature] | None = None
     derive_salt: Callable[[int, Address, ProjectId, Cid], bytes] | None = None
+    derive_model_key: Callable[[int, Seller, bytes], bytes] | None = None
+
+    def with_secret(self, key: EcdsaSecretKey) -> "Client":
+        """Return a client that derives salts and models' keys from the account's key, so no machine is essential."""
+        return replace(
+            self, derive_salt=partial(derive_salt, key), derive_model_key=partial(derive_model_key, key.reveal())
+        )
 
     @property
     def address(self) -> Address:
@@ -129,9 +139,7 @@ async def open_client(
         sender = UserAccountSender(
             reader.rpc, key.reveal(), chain_id=network.deployment.chain_id, on_intent=log_intent, poll_s=poll_seconds
         )
-        yield replace(
-            build_client(reader, sender), sign=partial(sign_digest, key), derive_salt=partial(derive_salt, key)
-        )
+        yield replace(build_client(reader, sender), sign=partial(sign_digest, key)).with_secret(key)
 
 
 def build_client(reader: Reader, sender: Sender) -> Client:

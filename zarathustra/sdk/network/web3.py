@@ -3,7 +3,6 @@
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from dataclasses import dataclass, replace
-from functools import partial
 from inspect import iscoroutinefunction
 from typing import Any
 
@@ -17,7 +16,6 @@ from zarathustra.core.reasons import Reason
 from zarathustra.core.types import EcdsaSignature
 from zarathustra.sdk.network.client import Client, Reader, build_client, log_intent, open_reader
 from zarathustra.sdk.network.config import Network
-from zarathustra.signing.account_secret import derive_salt
 from zarathustra.signing.keys import EcdsaSecretKey
 
 
@@ -59,7 +57,7 @@ class Web3Connector:
             if sign := getattr(self.signer, "unsafe_sign_hash", None):  # eth_account has it, hardware wallets do not
                 client = replace(client, sign=lambda digest: EcdsaSignature(bytes(sign(digest).signature)))
             if isinstance(key := getattr(self.signer, "key", None), bytes) and len(key) == 32:
-                client = replace(client, derive_salt=partial(derive_salt, EcdsaSecretKey(bytes(key))))
+                client = client.with_secret(EcdsaSecretKey(bytes(key)))
             yield client
 
     def _build_sender(self, reader: Reader) -> Sender:

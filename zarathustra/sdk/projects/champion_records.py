@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from hashlib import sha256
 
 from zarathustra.core.outcomes import Outcome
-from zarathustra.core.types import Cid, ProjectId, SubmissionIndex
+from zarathustra.core.types import Cid, ProjectId, SubmissionIndex, Wei
 from zarathustra.sdk.network.client import Reader
 from zarathustra.system.config_folder import list_records, read_record, save_record
 from zarathustra.telemetry.user_warnings import warn_user
@@ -30,8 +30,10 @@ class ChampionRecord:
         """Return all of the project's champions that this machine has recorded."""
         return list_records(f"champions/{self.project}")
 
-    def save_dry_run(self, model: Cid, outcome: Outcome) -> None:
+    def save_dry_run(self, model: Cid, outcome: Outcome, reward: Wei | None = None) -> None:
+        """Record a dry run against this champion. `model` is the plain model's CID."""
         self.save()
+        save_record(f"dry-run-rewards/{self.project}", model, f"{self.champion} {'' if reward is None else reward}")
         save_record(f"dry-runs/{self.project}", model, f"{self.champion} {outcome.name}")
 
     def has_outdated_dry_run(self, model: Cid) -> bool:
@@ -42,6 +44,11 @@ class ChampionRecord:
         """Return the outcome of a model's latest dry run, if that was against this champion."""
         champion, _, outcome = (read_record(f"dry-runs/{self.project}", model) or "").partition(" ")
         return Outcome.__members__.get(outcome) if champion == self.champion else None
+
+    def find_reward(self, model: Cid) -> Wei | None:
+        """Return the reward of a model's latest dry run, if that was against this champion and gave scores."""
+        champion, _, reward = (read_record(f"dry-run-rewards/{self.project}", model) or "").partition(" ")
+        return Wei(int(reward)) if champion == self.champion and reward.isdecimal() else None
 
 
 async def fetch_champion_record(

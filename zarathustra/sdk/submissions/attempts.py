@@ -1,6 +1,6 @@
 """Derives a submission's ticket from the account's key, so that the key and the model restore it on any machine.
 
-The salt is an HMAC of the model's CID and of the number of times that the account has entered that model. Without
+The salt is an HMAC of the file's CID and of the number of times that the account has entered that file. Without
 the key, a commitment therefore says nothing about its model, even if an earlier attempt has made that model public.
 """
 
@@ -11,6 +11,7 @@ from zarathustra.chain.stored import StoredSubmission
 from zarathustra.core.digests import cid_hash
 from zarathustra.core.project import SubmissionStatus
 from zarathustra.core.types import BlockNumber, Cid, SubmissionIndex
+from zarathustra.formats.sealed_model import hash_key
 from zarathustra.sdk.network.client import Client, Reader
 from zarathustra.sdk.submissions.tickets import Ticket
 
@@ -32,6 +33,20 @@ class Attempts:
 async def fetch_attempts(client: Client, new: Ticket) -> Attempts:
     """Search the contract's storage for the model of a new ticket. With an external wallet, its random salt stays."""
     own = await client.reader.market.fetch_submissions_of(new.project_id, client.address)
+    attempts = await _match_file(client, new, own)
+    if new.seal is None:
+        return attempts
+    # An earlier attempt may have been sealed for other operators. It is then another file, but has the same key.
+    finished = dict(attempts.finished)
+    for index, stored in own.items():
+        if stored.status is SubmissionStatus.FINAL and index not in finished:
+            offer = await client.reader.market.fetch_offer(new.project_id, index)
+            if offer is not None and offer.key_hash == hash_key(new.seal.key):
+                finished[index] = stored
+    return replace(attempts, finished=dict(sorted(finished.items())))
+
+
+async def _match_file(client: Client, new: Ticket, own: Mapping[SubmissionIndex, StoredSubmission]) -> Attempts:
     revealed = {index: stored for index, stored in own.items() if stored.content == cid_hash(new.parameters_cid)}
     if (derive_salt := client.derive_salt) is None:
         judged = {index: stored for index, stored in revealed.items() if stored.status is SubmissionStatus.FINAL}

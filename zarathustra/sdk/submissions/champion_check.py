@@ -1,6 +1,6 @@
 """Checks a model against the champion before its bond is paid, and stops for any risk that `find_risk` names.
 
-The contracts limit the loss to one fee only if the champion changes after the commit.
+A sealed project takes at most one fee. Others limit the loss to that only if the champion changes after the commit.
 """
 
 from collections.abc import Awaitable, Callable
@@ -13,12 +13,14 @@ from zarathustra.core.digests import cid_hash
 from zarathustra.core.errors import Invalid, Retry, ZarathustraError
 from zarathustra.core.formatting.turns import RESTORE_TICKET
 from zarathustra.core.outcomes import SCORED, Outcome
+from zarathustra.core.project import Project
 from zarathustra.core.reasons import Reason
-from zarathustra.core.types import ProjectId, SubmissionIndex
-from zarathustra.sdk.evaluation.dry_runs import OTHER_FROZEN_WEIGHTS, Trial, check_cap_loss, try_model
+from zarathustra.core.types import ProjectId, SubmissionIndex, Wei
+from zarathustra.sdk.evaluation.dry_runs import OTHER_FROZEN_WEIGHTS, Trial, check_cap_loss, predict_reward, try_model
 from zarathustra.sdk.network.client import Reader
 from zarathustra.sdk.projects.cap_warnings import fetch_contributor_warnings
 from zarathustra.sdk.projects.champion_records import ChampionRecord, fetch_champion_record
+from zarathustra.sdk.projects.models import fetch_model_cid
 from zarathustra.sdk.submissions.attempts import Attempts
 from zarathustra.sdk.submissions.retrying import Notice, Notify, build_warning
 from zarathustra.sdk.submissions.tickets import Ticket, TicketFolder
@@ -62,15 +64,20 @@ def _is_verdict_on_model(outcome: Outcome) -> bool:
     return outcome in SCORED or outcome in LOSES_BOND
 
 
-@dataclass(frozen=True)
+@dataclass
 class ChampionCheck:
-    """The last check before a commit. With `force`, it only reports and warns, and scores nothing."""
+    """The last check before a commit. With `force`, it only reports and warns, and scores nothing.
+
+    `reward` is that of the dry run which the check has made or found, if that gave scores.
+    """
 
     reader: Reader
     tickets: TicketFolder
     notify: Notify
     score: TryModel = try_model
     force: bool = False
+    reward: Wei | None = field(default=None, init=False)
+    _failure: str = field(default="", init=False)  # why the check's own dry run gave no reward
     _champions: set[str] = field(default_factory=set, init=False)  # met by this command, which may wait for a slot
 
     async def run(self, model: bytes, attempts: Attempts) -> None:
@@ -86,13 +93,22 @@ class ChampionCheck:
             await self._check_against(record, model, attempts)
             checked = record
 
+    async def find_reward(self, ticket: Ticket, model: bytes, *, may_score: bool) -> tuple[Wei | None, str]:
+        """Return a dry run's reward against the champion, or None and the reason. This makes one only if needed."""
+        if self.reward is None and not self._failure:
+            record = await fetch_champion_record(self.reader, ticket.project_id)
+            self.reward = record.find_reward(ticket.model_cid)
+            if self.reward is None and may_score:
+                await self._make_dry_run(ticket.project_id, model)
+        return self.reward, self._failure
+
     def _check_lost_tickets(self, attempts: Attempts) -> None:
         for index, commitment in attempts.unrecognized.items():
             if not self.tickets.has_ticket(attempts.ticket.chain_id, attempts.ticket.project_id, commitment):
                 why = f"your submission {index} is not revealed, and this file does not restore its missing ticket"
-                self._stop(Reason.BOND_AT_RISK, f"{why}. {RESTORE_TICKET} This file would pay a bond of its own")
+                self.stop(Reason.BOND_AT_RISK, f"{why}. {RESTORE_TICKET} This file would pay a bond of its own")
 
-    def _stop(self, reason: Reason, why: str, override: str = OVERRIDE) -> None:
+    def stop(self, reason: Reason, why: str, override: str = OVERRIDE) -> None:
         """Raise Invalid, or only warn if the submission is forced."""
         if not self.force:
             raise Invalid(reason, f"{why}. {override}").with_own_remedy()
@@ -110,18 +126,19 @@ class ChampionCheck:
         self.notify(Notice("earlier verdict", text, {"earlier_verdicts": verdicts}))
 
     async def _check_against(self, record: ChampionRecord, model: bytes, attempts: Attempts) -> None:
-        project_id, failure = attempts.ticket.project_id, ""
+        project_id = attempts.ticket.project_id
+        self.reward, self._failure = record.find_reward(attempts.ticket.model_cid), ""
         situation = await self._fetch_situation(record, attempts)
         if situation.has_new_champion and not situation.is_copy:
             self.notify(await self._describe_new_champion(situation.champion, attempts.ticket))
         if situation.dry_run is NoScore.NOT_STARTED and not self.force and find_risk(situation) is None:
-            situation, failure = await self._add_dry_run(situation, project_id, model)
+            situation = await self._add_dry_run(situation, project_id, model)
         if risk := find_risk(situation):
             reason = Reason.NEW_CHAMPION if situation.has_winner else Reason.BOND_AT_RISK
             override = "To accept that, submit again" if risk is Risk.CAPPED else OVERRIDE
-            self._stop(reason, _describe_risk(risk, situation, project_id, failure), override)
+            self.stop(reason, _describe_risk(risk, situation, project_id, self._failure), override)
         elif situation.dry_run is NoScore.IMPOSSIBLE:
-            self._warn(_describe_risk(Risk.UNTRIED, situation, project_id, failure))
+            self._warn(_describe_risk(Risk.UNTRIED, situation, project_id, self._failure))
         elif isinstance(situation.dry_run, Outcome):
             self.notify(Notice("dry run", PREDICTIONS[situation.dry_run]))
 
@@ -133,29 +150,49 @@ class ChampionCheck:
         return Notice("new champion", f"submission {index} has become the champion since you started", facts)
 
     async def _fetch_situation(self, record: ChampionRecord, attempts: Attempts) -> Situation:
-        project_id, cid = attempts.ticket.project_id, attempts.ticket.parameters_cid
+        project_id, cid = attempts.ticket.project_id, attempts.ticket.model_cid
         project = await self.reader.market.fetch_project(project_id)
-        is_baseline = project.champion_index == BASELINE_INDEX
         recorded = record.find_dry_run(cid)
         return Situation(
             champion=project.champion_index,
             dry_run=recorded if recorded and _is_verdict_on_model(recorded) else NoScore.NOT_STARTED,
             verdicts={index: stored.outcome for index, stored in attempts.finished.items()},
-            is_copy=cid == project.params.parameters_cid if is_baseline else cid_hash(cid).hex() == record.champion,
+            is_copy=await self._is_copy(project, record, attempts),
+            is_sealed=attempts.ticket.seal is not None,
             has_seen_other_champion=bool(record.list_seen() - {record.champion}),
             is_overtaken_meanwhile=len(self._champions) > 1,
         )
 
-    async def _add_dry_run(self, situation: Situation, project_id: ProjectId, model: bytes) -> tuple[Situation, str]:
-        """Return the situation after a dry run and, if that gave no result, the reason."""
+    async def _is_copy(self, project: Project, record: ChampionRecord, attempts: Attempts) -> bool:
+        """Return whether the model is the champion. Only plain models can be compared, because sealed files differ."""
+        project_id, cid, champion = attempts.ticket.project_id, attempts.ticket.model_cid, project.champion_index
+        if champion == BASELINE_INDEX:
+            return cid == project.params.parameters_cid
+        if await self.reader.market.fetch_offer(project_id, champion) is None:
+            return cid_hash(cid).hex() == record.champion
+        if champion in attempts.finished:
+            return True
+        # A mere warning is not worth a download, which may have to wait for the champion's key.
+        return not self.force and cid == await fetch_model_cid(self.reader, project_id, champion)
+
+    async def _make_dry_run(self, project_id: ProjectId, model: bytes) -> Trial | NoScore:
+        """Make a dry run, and keep its reward, or else the reason why it has none."""
+        project = await self.reader.market.fetch_project(project_id)
         try:
             trial = await predict_verdict(self.reader, project_id, model, self.score)
-        except DryRunImpossibleError as error:
-            return replace(situation, dry_run=NoScore.IMPOSSIBLE), error.message
         except ZarathustraError as error:
-            return replace(situation, dry_run=NoScore.FAILED), error.message
-        if not _is_verdict_on_model(trial.outcome):
-            return replace(situation, dry_run=NoScore.FAILED), f"the dry run ended with {trial.outcome.name}"
+            self._failure = error.message
+            return NoScore.IMPOSSIBLE if isinstance(error, DryRunImpossibleError) else NoScore.FAILED
+        self.reward = predict_reward(project, trial)
+        if self.reward is None:
+            self._failure = f"the dry run ended with {trial.outcome.name}"
+        return trial if _is_verdict_on_model(trial.outcome) else NoScore.FAILED
+
+    async def _add_dry_run(self, situation: Situation, project_id: ProjectId, model: bytes) -> Situation:
+        """Return the situation after a dry run, and pass on its warnings."""
+        trial = await self._make_dry_run(project_id, model)
+        if isinstance(trial, NoScore):
+            return replace(situation, dry_run=trial)
         for warning in check_cap_loss(trial):
             self.notify(build_warning(warning))
         chance = trial.promotion_chance
@@ -163,11 +200,12 @@ class ChampionCheck:
             self.notify(build_warning(UNSURE_WIN.format(chance=chance)))
         if OTHER_FROZEN_WEIGHTS in trial.warnings:
             self.notify(build_warning(OTHER_FROZEN_WEIGHTS))
-        return replace(situation, dry_run=trial.outcome, cap_loss=trial.cap_loss), ""
+        return replace(situation, dry_run=trial.outcome, cap_loss=trial.cap_loss)
 
 
 def _describe_risk(risk: Risk, situation: Situation, project_id: ProjectId, failure: str) -> str:
     champion = "the new champion" if situation.has_new_champion else "the champion"
+    loss = "cost you the fee" if situation.is_sealed else "lose its bond"
     dry_run = f"`zarathustra submission dry-run {project_id} FILE` (`project.dry_run(…)` in Python)"
     match risk:
         case Risk.ALREADY_WON:
@@ -177,16 +215,16 @@ def _describe_risk(risk: Risk, situation: Situation, project_id: ProjectId, fail
             return "this model is already the champion, so it cannot win, and would cost you the fee. Train it further"
         case Risk.FAILED_BEFORE:
             verdict = "WORSE than the same champion" if situation.was_worse else "INVALID"
-            return f"this model was {verdict} when operators scored it, and would lose its bond"
+            return f"this model was {verdict} when operators scored it, and would {loss}"
         case Risk.FAILS_DRY_RUN:
-            why = f"your model is {situation.dry_run.name} in a dry run against {champion}, and would lose its bond"
+            why = f"your model is {situation.dry_run.name} in a dry run against {champion}, and would {loss}"
             if situation.dry_run is Outcome.INVALID:
                 return f"{why}. {dry_run} shows the reason"
             pull = f"`zarathustra project pull {project_id} FOLDER` (`project.pull_to(…)` in Python)"
             return f"{why}. Get the champion with {pull}, and train on"
         case Risk.UNTRIED:
             cause = f" ({failure})" if failure else ""
-            advice = f"{dry_run} shows for free whether it would lose its bond"
+            advice = f"{dry_run} shows for free whether it would {loss}"
             return f"your model was not tried against {champion}{cause}. {advice}"
         case Risk.CAPPED:
             return "another model has won meanwhile, and the cap would now take half of your reward or more"

@@ -35,6 +35,7 @@ from zarathustra.core.types import (
 from zarathustra.files.reading import read_file
 from zarathustra.files.weights import fit_submission
 from zarathustra.formats.limits import MAX_PARAMETERS_BYTES
+from zarathustra.formats.sealed_model import MAX_OVERHEAD_BYTES, open_model
 from zarathustra.gateways.project_uploads import ProjectUploads
 from zarathustra.sdk.accounts.credits import withdraw_credit
 from zarathustra.sdk.accounts.payment_journal import Payment
@@ -47,8 +48,9 @@ from zarathustra.sdk.projects.quotes import quote_submission, validate_funds
 from zarathustra.sdk.projects.scoring import is_in_competition
 from zarathustra.sdk.projects.uploads import find_competition_uploads, find_project_uploads, validate_upload
 from zarathustra.sdk.submissions.attempts import Attempts, fetch_attempts
+from zarathustra.sdk.submissions.recipients import validate_recipients
 from zarathustra.sdk.submissions.retrying import retry
-from zarathustra.sdk.submissions.tickets import Ticket, TicketFolder, generate_salt
+from zarathustra.sdk.submissions.tickets import Seal, Ticket, TicketFolder, generate_salt
 from zarathustra.sdk.submissions.turns import fetch_turn, wait_for_action
 from zarathustra.store.unixfs import compute_cid
 
@@ -71,9 +73,16 @@ async def check_parameters(client: Client, project_id: ProjectId, parameters: by
         raise Invalid(Reason.WRONG_PHASE, f"{why}. Wait with {command}")
     parameters = await fit_to_project(client.reader, project_id, parameters)
     if client.writer is None:
-        seconds = project.reveal_blocks * await fetch_block_seconds(client.reader.rpc)
-        await (await find_project_uploads(client.reader, project_id)).probe(len(parameters), seconds=seconds)
+        overhead = MAX_OVERHEAD_BYTES if await client.reader.market.fetch_is_sealed(project_id) else 0
+        await probe_upload(client.reader, project_id, len(parameters) + overhead)
     return parameters
+
+
+async def probe_upload(reader: Reader, project_id: ProjectId, length: int) -> None:
+    """Check that operators would accept a file of this length, and that it can be sent within the reveal period."""
+    project = await reader.market.fetch_stored_project(project_id)
+    seconds = project.reveal_blocks * await fetch_block_seconds(reader.rpc)
+    await (await find_project_uploads(reader, project_id)).probe(length, seconds=seconds)
 
 
 async def fit_to_project(reader: Reader, project_id: ProjectId, parameters: bytes) -> bytes:
@@ -92,7 +101,8 @@ async def save_or_reuse_ticket(
     parameters: bytes,
     *,
     known: Collection[Path] | None = None,
-    check: Callable[[Attempts], Awaitable[None]] | None = None,
+    seal: Seal | None = None,
+    approve: Callable[[Attempts], Awaitable[Ticket]] | None = None,
 ) -> tuple[Path, Ticket]:
     """Save or reuse a model's ticket, the local file with the salt for its reveal. Return its path and the ticket.
 
@@ -101,8 +111,8 @@ async def save_or_reuse_ticket(
     Any other ticket for the same model was saved by a concurrent command, and is reused. If `parameters` is not empty,
     the model is saved with the ticket until the command ends.
 
-    If the model is already in the queue, its ticket is restored from the key. Otherwise `check` is called before a new
-    ticket is saved, and can prevent that by raising.
+    If the model is already in the queue, its ticket is restored from the key. `approve` is called before a new or
+    restored ticket is saved. It returns that ticket with a price if it has a `seal`, or raises to stop the submission.
 
     A new ticket is saved only if the market would accept the commit now, because a later `submission resume` would
     commit it. For an ERC-20 bond, the allowance is set first. Raises Invalid(LOW_BALANCE | REVERTED | DROP_BOX_FAILED)
@@ -110,7 +120,7 @@ async def save_or_reuse_ticket(
     """
     found = find_open_tickets(client, tickets, project_id, cid)
     known = [path for path, _ticket in found] if known is None else known
-    attempts = await fetch_attempts(client, await create_ticket(client, project_id, cid))
+    attempts = await fetch_attempts(client, await create_ticket(client, project_id, cid, seal=seal))
     for path, ticket in found:
         if attempts.pending is None:
             is_going_on = path not in known or tickets.find_parameters(ticket) is not None
@@ -123,12 +133,11 @@ async def save_or_reuse_ticket(
             return path, ticket
     if attempts.pending is None:
         await _validate_entry(client, project_id, len(parameters))
-        if check is not None:
-            await check(attempts)
     elif await find_submission(client.reader, attempts.ticket) != attempts.pending:  # its salt was random
         watch = f"zarathustra submission watch {project_id} {attempts.pending}"
         raise Invalid(Reason.WRONG_PHASE, f"you have already revealed this model: follow it with `{watch}`")
-    return tickets.create_once(attempts.ticket, parameters or None, known=known)
+    ticket = attempts.ticket if approve is None else await approve(attempts)
+    return tickets.create_once(ticket, parameters or None, known=known)
 
 
 def find_open_tickets(
@@ -153,7 +162,7 @@ async def _validate_entry(client: Client, project_id: ProjectId, length: int) ->
 
 
 async def create_ticket(
-    client: Client, project_id: ProjectId, parameters_cid: Cid, *, salt: bytes | None = None
+    client: Client, project_id: ProjectId, parameters_cid: Cid, *, salt: bytes | None = None, seal: Seal | None = None
 ) -> Ticket:
     """Create a ticket: the record of a model's CID and a salt, random by default. Save it before you commit."""
     deployment = client.reader.deployment
@@ -165,6 +174,7 @@ async def create_ticket(
         parameters_cid=parameters_cid,
         salt=generate_salt() if salt is None else salt,
         drawn_at=await client.reader.tasks.fetch_block_number(),
+        seal=seal,
     )
 
 
@@ -201,13 +211,15 @@ async def commit(client: Client, ticket: Ticket, payment: Payment | None = None)
     `ticket` is the local record of the model's CID and salt. A repeated call with the same ticket pays nothing.
 
     For an ERC-20 bond, the allowance is set first. `payment` records the requests made to an external wallet for this
-    ticket. Raises Invalid if the balance is too low or the token approval fails, and Invalid(RPC_TIMEOUT) while the
-    wallet may still pay.
+    ticket. Raises Invalid if the balance is too low, the token approval fails or too few operators could read a sealed
+    model, and Invalid(RPC_TIMEOUT) while the wallet may still pay.
     """
     _require_own_ticket(client, ticket)
     index = await find_submission(client.reader, ticket)
     if index is not None:
         return index  # checked first, because the account may not be able to afford a second bond
+    if ticket.seal is not None:
+        await validate_recipients(client.reader, ticket.project_id, ticket.seal.recipients, cure="submit it again")
     project = await client.reader.market.fetch_stored_project(ticket.project_id)
     market = client.reader.deployment.get_market(ticket.project_id)
     value = await prepare_payment(client, project.token, project.bond, to=market.address)
@@ -263,9 +275,9 @@ async def show(
 ) -> None:
     """Wait until a committed submission may be revealed, then upload its model and publish the CID on chain.
 
-    Does nothing if the submission is already final. `parameters` is the model file, as a path or as bytes. The model is
-    uploaded only if its evaluation is running or would start with the reveal, because otherwise the model would become
-    public without a chance of a reward.
+    Does nothing if the submission is already final. `parameters` is the model file, as a path or as bytes. A plain
+    model is uploaded only if its evaluation is running or would start with the reveal, or else it would become
+    public without a chance of a reward. A sealed model is uploaded and offered at once.
 
     With the contributor's `signature`, any account can reveal. This function makes a single attempt, and
     `revealing.py` adds the retries.
@@ -275,14 +287,10 @@ async def show(
     is_hidden = await _is_committed(client, ticket, index)
     if is_hidden and await wait_for_action(client, ticket, index) is Action.REVEAL:
         await _require_test_data(client.reader, ticket.project_id, index)
-        shown = (ticket.project_id, index, ticket.parameters_cid, ticket.salt)
         try:
-            await client.market.validate_reveal(*shown, signature=signature)
+            await _validate_reveal(client, ticket, index, signature)
             async with uploading_model(client, ticket, index, parameters):
-                if signature is None:
-                    await client.market.reveal(*shown)
-                else:
-                    await client.market.reveal_for(*shown, signature)
+                await _send_reveal(client, ticket, index, signature)
         except Invalid:
             # An earlier process may have sent a reveal that has just been mined.
             if await _is_committed(client, ticket, index):
@@ -290,6 +298,28 @@ async def show(
         else:
             return
     await _upload_when_evaluation_starts(client, ticket, index, parameters)
+
+
+async def _validate_reveal(
+    client: Client, ticket: Ticket, index: SubmissionIndex, signature: EcdsaSignature | None
+) -> None:
+    shown = (ticket.project_id, index, ticket.parameters_cid, ticket.salt)
+    if offer := ticket.offer:
+        await client.market.validate_offer(*shown, price=offer.price, key_hash=offer.key_hash, signature=signature)
+    else:
+        await client.market.validate_reveal(*shown, signature=signature)
+
+
+async def _send_reveal(
+    client: Client, ticket: Ticket, index: SubmissionIndex, signature: EcdsaSignature | None
+) -> None:
+    shown = (ticket.project_id, index, ticket.parameters_cid, ticket.salt)
+    if offer := ticket.offer:
+        await client.market.offer(*shown, price=offer.price, key_hash=offer.key_hash, signature=signature)
+    elif signature is None:
+        await client.market.reveal(*shown)
+    else:
+        await client.market.reveal_for(*shown, signature)
 
 
 async def _require_test_data(reader: Reader, project_id: ProjectId, index: SubmissionIndex) -> None:
@@ -310,7 +340,7 @@ async def uploading_model(
     """Context manager that uploads a model before the `with` block sends its reveal transaction.
 
     The caller must already have simulated that transaction. Close to the deadline, the block runs without waiting for
-    the upload: a missed reveal costs the whole bond, while a late upload costs at most the evaluation fee.
+    the upload: a missed reveal can cost the whole bond, while a late upload costs at most the evaluation fee.
     """
     if (await fetch_turn(client.reader, ticket, index)).must_reveal_first:
         yield
@@ -354,7 +384,7 @@ async def _can_wait_for_upload(reader: Reader, ticket: Ticket, index: Submission
 async def upload_model(client: Client, ticket: Ticket, parameters: Path | bytes | None) -> None:
     """Upload a model to operators' gateways or an upload service, and to the account's IPFS node, and pin it.
 
-    Uploading makes the model public, and this does not check that its evaluation is due; the function `show` does. A
+    Uploading makes a plain model public, and this does not check that its evaluation is due; `show` does. A
     competition never uses its owner's upload service. Elsewhere, the account's IPFS node alone is sufficient. If
     `parameters` is None, the model is only pinned.
     """
@@ -382,10 +412,16 @@ async def _store_model(client: Client, ticket: Ticket, content: bytes) -> None:
 
 def read_saved_parameters(ticket: Ticket, path: Path) -> bytes:
     """Read the local copy of a submitted model. Raises Invalid(BAD_TICKET) if it is not the committed model."""
-    content = read_file(path, max_bytes=MAX_PARAMETERS_BYTES)
+    content = read_file(path, max_bytes=MAX_PARAMETERS_BYTES + MAX_OVERHEAD_BYTES)
     if compute_cid(content) != ticket.parameters_cid:
         raise Invalid(Reason.BAD_TICKET, "the entry that was saved with the ticket has changed")
     return content
+
+
+def read_saved_model(ticket: Ticket, path: Path) -> bytes:
+    """Read the local copy of a submitted model, and decrypt it if it is sealed. Never upload the result."""
+    content = read_saved_parameters(ticket, path)
+    return content if ticket.seal is None else open_model(content, ticket.seal.key)
 
 
 async def is_revealed(reader: Reader, project_id: ProjectId, index: SubmissionIndex) -> bool:

@@ -1,11 +1,12 @@
 """Keeps a revealed model first in the queue when operators give no verdict, by prepaying extra evaluation tasks.
 
-Once a revealed submission expires, anyone can submit a copy of its model. The first two tasks are free. There is no
-grace period after the last task, so the next one is paid for while the last is running. Its fee is lost only if it also
-ends without a verdict.
+Once a revealed submission expires, anyone can submit a copy of its model, unless that is sealed. The first two tasks
+are free. There is no grace period after the last task, so the next one is paid for while the last is running. Its fee
+is lost only if it also ends without a verdict.
 """
 
 import asyncio
+from typing import Final
 
 from zarathustra.chain.events.history import ChainHistory
 from zarathustra.chain.holdout import require_holdout
@@ -24,6 +25,11 @@ from zarathustra.sdk.network.polling import POLL_SECONDS
 from zarathustra.sdk.projects.scoring import is_in_competition
 from zarathustra.sdk.submissions.retrying import Notice, Notify, log_notice, retry
 
+SEALED_EXPIRY: Final = (
+    "if it gets no verdict either, the submission expires. Your model then stays secret, and you can submit it again. "
+    "`max_extensions` (--max-extensions) pays for further tasks instead"
+)
+
 
 class Extender:
     """Pays for extra evaluation attempts when operators give no verdict on a submission in time.
@@ -40,7 +46,7 @@ class Extender:
         limit: int | None = None,
         notify: Notify = log_notice,
     ) -> None:
-        """`limit` is the maximum number of paid extra evaluations. By default, their fees total at most the bond."""
+        """`limit` is the maximum number of paid extra evaluations. `limit_extensions` has the default."""
         self._client = client
         self._place = project_id, index
         self._limit = limit
@@ -82,7 +88,9 @@ class Extender:
 
     async def _pay_for_extra_evaluation(self) -> None:
         project = await self._client.reader.market.fetch_stored_project(self._place[0])
-        paid, limit = await self._count_paid(project), limit_extensions(self._limit, bond=project.bond, fee=project.fee)
+        is_sealed = await self._client.reader.market.fetch_offer(*self._place) is not None
+        paid = await self._count_paid(project)
+        limit = limit_extensions(self._limit, bond=project.bond, fee=project.fee, is_sealed=is_sealed)
         if await self._client.reader.holdout.fetch_needs_bond(self._place[0]) and not await self._may_add_bond(paid):
             limit = paid
         if paid >= limit:
@@ -92,7 +100,7 @@ class Extender:
                 f"verdict; `zarathustra submission extend {self._place[0]} {self._place[1]}` (`submission.extend()` "
                 "in Python) pays for more"
             )
-            self._notify(Notice("last task", text))
+            self._notify(Notice("last task", SEALED_EXPIRY if is_sealed and not limit else text))
             return
         amount = await extend(self._client, *self._place, 1, may_add_bond=True)
         text = (

@@ -1,15 +1,15 @@
 """The commit-reveal flow of a submission, shared by the command line and the Python API.
 
-    check ─ save ticket and model ─ commit and pay the bond ─ wait for the turn ─ upload the model ─ reveal it
-                  └─ from here on, `resume_submission` continues after an interruption, in any process
+    check ─ seal and price ─ save ticket and file ─ commit and pay the bond ─ upload the file ─ offer it
+                                   └─ from here on, `resume_submission` continues after an interruption, in any process
 
+Projects with a gate, and those of older markets, take a plain model instead, which waits for its turn after the commit.
 The ticket is on disk before anything is paid, and progress is read from the chain, so nothing is paid twice.
 """
 
 from collections.abc import Callable
 from contextlib import suppress
 from dataclasses import dataclass
-from functools import partial
 from pathlib import Path
 from typing import Final
 
@@ -19,26 +19,31 @@ from zarathustra.chain.sending.wallet import WalletSender
 from zarathustra.core.errors import Invalid, Retry, ZarathustraError
 from zarathustra.core.formatting.turns import PYTHON_WARNING
 from zarathustra.core.outcomes import Outcome
-from zarathustra.core.project import SubmissionStatus
+from zarathustra.core.project import Submission, SubmissionStatus
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import BlockNumber, ProjectId, SubmissionIndex
 from zarathustra.sdk.evaluation.dry_runs import try_model
 from zarathustra.sdk.network.client import Client, Reader
-from zarathustra.sdk.submissions.attempts import fetch_attempts
+from zarathustra.sdk.projects.download import fetch_spec
+from zarathustra.sdk.submissions.attempts import Attempts, fetch_attempts
 from zarathustra.sdk.submissions.champion_check import STOP_REASONS, ChampionCheck, TryModel
 from zarathustra.sdk.submissions.contributor import (
     check_parameters,
     commit,
     find_submission,
-    read_saved_parameters,
+    read_saved_model,
     save_or_reuse_ticket,
 )
+from zarathustra.sdk.submissions.extending import Extender
 from zarathustra.sdk.submissions.full_queue import join_queue
 from zarathustra.sdk.submissions.notes import save_note, send_saved_note
+from zarathustra.sdk.submissions.pricing import MinReward, add_price, parse_min_reward, update_price
+from zarathustra.sdk.submissions.progress import log_result
 from zarathustra.sdk.submissions.retrying import Notice, Notify, log_notice, retry, skip_repeats
-from zarathustra.sdk.submissions.revealing import Revealer, has_python_evaluator
+from zarathustra.sdk.submissions.revealing import Revealer
+from zarathustra.sdk.submissions.sealing import prepare_upload
 from zarathustra.sdk.submissions.tickets import Ticket, TicketFolder
-from zarathustra.store.unixfs import compute_cid
+from zarathustra.sdk.submissions.winner_key import KeyPublisher
 
 NEVER: Final = BlockNumber(2**64)
 
@@ -123,18 +128,19 @@ async def enter(  # noqa: PLR0913  (the options are keywords)
     force: bool = False,
     queue_seconds: float = 0,
     note: str = "",
+    min_reward: MinReward = None,
 ) -> Entered:
     """Submit a model: validate it, pay the bond, and return once it is revealed, forfeited or final.
 
     Until the caller calls `end` on the result, submitting the same model again continues the same submission, even from
     another process. Raises Invalid before anything is saved or paid if operators or the contracts would reject the
     model, and as `ChampionCheck` does, which `force` overrides. If the queue is full, this waits up to `queue_seconds`
-    for a free slot, and then repeats all checks.
+    for a free slot, and then repeats all checks. `min_reward` overrides a sealed model's price.
     """
     check = ChampionCheck(client.reader, tickets, skip_repeats(notify), score, force)
 
     async def submit() -> Entered:
-        path, ticket = await _validate_and_save_model(client, tickets, project_id, parameters, check)
+        path, ticket = await _validate_and_save_model(client, tickets, project_id, parameters, check, min_reward)
         save_note(tickets, ticket, note, check.notify)
         return await _commit_and_reveal(client, tickets, path, ticket, tell, notify=notify, score=score)
 
@@ -150,6 +156,7 @@ async def commit_model(
     *,
     force: bool = False,
     note: str = "",
+    min_reward: MinReward = None,
 ) -> SubmissionIndex:
     """Commit to a model and pay the bond, without revealing it. Call `resume_submission` afterwards to reveal it.
 
@@ -158,11 +165,24 @@ async def commit_model(
     check = ChampionCheck(client.reader, tickets, notify, force=force)
 
     async def submit() -> SubmissionIndex:
-        path, ticket = await _validate_and_save_model(client, tickets, project_id, parameters, check)
+        path, ticket = await _validate_and_save_model(client, tickets, project_id, parameters, check, min_reward)
         save_note(tickets, ticket, note, notify)
         return await _commit(client, tickets, path, ticket, notify)
 
     return await join_queue(client.reader, project_id, submit, notify)
+
+
+async def wait_until_settled(
+    client: Client, tickets: TicketFolder, entered: Entered, *, max_extensions: int | None = None
+) -> Submission:
+    """Wait for a submission's verdict and a winner's key, log its reward, and archive its ticket."""
+    ticket, place = entered.ticket, (entered.ticket.project_id, entered.index)
+    final = await Extender(client, *place, limit=max_extensions).wait_for_outcome()
+    await KeyPublisher(client, *place, ticket.key).wait()
+    await log_result(client.reader, *place)
+    await send_saved_note(client, tickets, ticket, entered.index)
+    entered.end(tickets, is_final=True)
+    return final
 
 
 async def find_ticket(
@@ -176,29 +196,39 @@ async def find_ticket(
 
 
 async def _validate_and_save_model(
-    client: Client, tickets: TicketFolder, project_id: ProjectId, parameters: bytes, check: ChampionCheck
+    client: Client,
+    tickets: TicketFolder,
+    project_id: ProjectId,
+    parameters: bytes,
+    check: ChampionCheck,
+    min_reward: MinReward,
 ) -> tuple[Path, Ticket]:
-    """Validate a model, and save it on disk together with the salt that is needed to reveal it."""
-    known = [path for path, _ticket in tickets.list_open(client.reader.deployment, client.address).tickets]
-    parameters = await check_parameters(client, project_id, parameters)
+    """Validate a model, and save its file on disk together with all that is needed to reveal it."""
+    reader = client.reader
+    known = [path for path, _ticket in tickets.list_open(reader.deployment, client.address).tickets]
+    model = await check_parameters(client, project_id, parameters)
+    stated = await parse_min_reward(check, project_id, min_reward)
     if client.writer is not None:
-        await client.reader.artefacts.probe()  # the account's own IPFS node must accept the model after the commit
-    if await has_python_evaluator(client.reader, project_id):
+        await reader.artefacts.probe()  # the account's own IPFS node must accept the model after the commit
+    upload = await prepare_upload(client, tickets, project_id, model)
+    if upload.seal is None and (await fetch_spec(reader, project_id, "evaluator")).has_python_evaluator:
         check.notify(Notice("warning", PYTHON_WARNING, is_warning=True))
+
+    async def approve(attempts: Attempts) -> Ticket:
+        if attempts.pending is None:
+            await check.run(model, attempts)
+        elif offer := await reader.market.fetch_offer(project_id, attempts.pending):
+            return attempts.ticket.with_price(offer.price)
+        return await add_price(check, attempts.ticket, model, stated)
+
     path, ticket = await save_or_reuse_ticket(
-        client,
-        tickets,
-        project_id,
-        compute_cid(parameters),
-        parameters,
-        known=known,
-        check=partial(check.run, parameters),
+        client, tickets, project_id, upload.cid, upload.content, known=known, seal=upload.seal, approve=approve
     )
     if check.force:
         tickets.mark_forced(ticket)
     if path in known:
         await _check_unpaid_ticket(client, tickets, path, ticket, check)
-    return path, ticket
+    return path, await update_price(client, tickets, path, ticket, check, stated)
 
 
 async def _check_unpaid_ticket(
@@ -213,7 +243,7 @@ async def _check_unpaid_ticket(
     if model is None or not await is_unpaid():
         return
     try:
-        await check.run(read_saved_parameters(ticket, model), await fetch_attempts(client, ticket))
+        await check.run(read_saved_model(ticket, model), await fetch_attempts(client, ticket))
     except Invalid as error:
         if error.reason not in STOP_REASONS:
             raise
@@ -247,7 +277,8 @@ async def resume_submission(
     """
     check = ChampionCheck(client.reader, tickets, notify, score, force=tickets.is_forced(ticket))
     await retry(lambda: _check_unpaid_ticket(client, tickets, path, ticket, check), notify)
-    return await _commit_and_reveal(client, tickets, path, ticket, tell, notify=notify, score=score)
+    priced = await retry(lambda: update_price(client, tickets, path, ticket, check), notify)
+    return await _commit_and_reveal(client, tickets, path, priced, tell, notify=notify, score=score)
 
 
 async def _commit_and_reveal(
@@ -256,7 +287,9 @@ async def _commit_and_reveal(
     standing = await retry(lambda: fetch_standing(client.reader, ticket), notify)
     tell(path, standing)
     try:
-        if standing.index is None and client.writer is None and tickets.find_parameters(ticket) is None:
+        # Only its author has a sealed file, whereas a plain model may be on IPFS.
+        needs_file = standing.is_unfinished if ticket.seal else standing.index is None and client.writer is None
+        if needs_file and tickets.find_parameters(ticket) is None:
             raise Invalid(Reason.BAD_TICKET, "the ticket's entry is missing: submit its file again")
         index = await _commit(client, tickets, path, ticket, notify)
         standing = await retry(

@@ -3,6 +3,7 @@
 The note of `submit` waits beside its ticket until a relayer has it, so that `submission resume` can send it too.
 """
 
+from collections.abc import Iterable
 from typing import Final
 
 from zarathustra.core.errors import Invalid, ZarathustraError
@@ -28,7 +29,7 @@ NAME_HINT: Final = (
 def save_note(tickets: TicketFolder, ticket: Ticket, text: str, notify: Notify) -> None:
     """Save a note for `send_saved_note`. A failure is only a warning."""
     try:
-        if note := _prepare(text):
+        if note := _prepare(text, [ticket]):
             tickets.save_note(ticket, note)
     except Invalid as error:
         _report_failure(ticket, error, notify)
@@ -58,7 +59,7 @@ async def attach_note(
 
     Returns that submission, and the URLs of the relayers that keep the note.
     """
-    note = _prepare(text)
+    note = _prepare(text, tickets.list_all(client.reader.deployment.chain_id, project_id))
     index = await _choose_submission(client, project_id, submission)
     urls = await _send(client, project_id, index, note)
     for _path, ticket in tickets.list_open(client.reader.deployment, client.address).tickets:
@@ -91,8 +92,10 @@ async def _send(client: Client, project_id: ProjectId, index: SubmissionIndex, t
     raise choose_error(errors.values())
 
 
-def _prepare(text: str) -> str:
+def _prepare(text: str, tickets: Iterable[Ticket]) -> str:
     require_no_secret(text, "note")
+    if any(ticket.key and ticket.key.hex() in text.lower() for ticket in tickets):
+        raise Invalid(Reason.BAD_ARGUMENT, "the note contains a model's key, which only its ticket may hold: remove it")
     return encode_write_up(normalize_post(text)).decode()
 
 

@@ -8,14 +8,20 @@ from typing import Final, TypeVar
 from zarathustra.chain.events.search import EventSearch
 from zarathustra.chain.market import BASELINE_INDEX
 from zarathustra.chain.nodes.answers import Refused
-from zarathustra.chain.stored import StoredProject
+from zarathustra.chain.stored import RewardStatus, StoredProject
 from zarathustra.core.competition import Competition, TaskKind
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.events import SubmissionCommitted, SubmissionSettled, TaskOpened, TaskSubmitted
-from zarathustra.core.formatting.explanations import explain_baseline, explain_outcome
+from zarathustra.core.formatting.explanations import (
+    AWAITING_KEY,
+    WIN_UNDONE,
+    explain_baseline,
+    explain_outcome,
+    explain_refused_win,
+)
 from zarathustra.core.formatting.rows import format_rows
 from zarathustra.core.outcomes import Outcome
-from zarathustra.core.project import Submission
+from zarathustra.core.project import Offer, Submission, SubmissionStatus
 from zarathustra.core.reasons import Reason
 from zarathustra.core.timeline import Seen, Situation, Step, build_timeline
 from zarathustra.core.types import Address, BlockNumber, Cid, OperatorId, ProjectId, SubmissionIndex, Wei
@@ -49,6 +55,10 @@ class Progress:
         lost_bond: The loss as text, such as "0.01 ETH of 0.03 ETH". It is empty after a win, or if it is unknown.
         lost_bond_wei: In a continuous project, the part of a final submission's bond that was not refunded. It is None
             while that is unknown, and on contracts 0.1.0.
+        is_sealed: Whether the project takes sealed models, so that no outcome costs more than one fee.
+        price: A sealed model's price in wei, once it is offered.
+        is_key_published: Whether a sealed model's key is on chain, which makes it public. None for a plain model.
+        is_key_awaited: Whether a winner's reward waits for that key.
     """
 
     project_id: ProjectId
@@ -65,6 +75,10 @@ class Progress:
     prize: str = ""
     lost_bond: str = ""
     lost_bond_wei: Wei | None = None
+    is_sealed: bool = False
+    price: Wei | None = None
+    is_key_published: bool | None = None
+    is_key_awaited: bool = False
 
     def __repr__(self) -> str:
         rows = {"submission": f"{self.index} of project {self.project_id}", "status": self.status}
@@ -82,16 +96,28 @@ class Progress:
         return self.steps[-1].text if self.steps else self.submission.status.name.lower()
 
     @property
+    def is_finished(self) -> bool:
+        """Whether the submission is final, and no key is awaited."""
+        return self.submission.status is SubmissionStatus.FINAL and not self.is_key_awaited
+
+    @property
     def explanation(self) -> str:
         """What the outcome means and what to do next."""
         if self.index == BASELINE_INDEX:
             return explain_baseline(self.submission.outcome, self.reason)
         if self.prize:
             return f"Operators confirmed the claim on the hidden test set, and it has won {self.prize}."
+        if self.submission.outcome is Outcome.IMPROVED and self.is_key_published is False:
+            return AWAITING_KEY if self.is_key_awaited else WIN_UNDONE
         if self.reduction:
             return f"{explain_outcome(self.submission.outcome)} {self.reduction}"
         return explain_outcome(
-            self.submission.outcome, self.reason, is_claim=self.is_claim, kind=self.kind, miss=self.miss
+            self.submission.outcome,
+            self.reason,
+            is_claim=self.is_claim,
+            kind=self.kind,
+            miss=self.miss,
+            is_sealed=self.is_sealed,
         )
 
 
@@ -115,6 +141,10 @@ async def fetch_progress(reader: Reader, project_id: ProjectId, index: Submissio
     lost = await _fetch_lost_bond(reader, project_id, index, project, settled_at) if is_challenger else None
     reward = await fetch_reward(reader, project_id, index, settled_at) if has_won and settled_at else None
     winner = await find_winner(reader, project_id, competition) if index == project.champion_index else None
+    is_sealed = is_challenger and await reader.market.fetch_is_sealed(project_id)
+    # The reward is read first, because a key that arrives in between would otherwise look like an undone win.
+    withheld = await reader.market.fetch_withheld(project_id, index) if is_sealed and has_won else None
+    offer = await reader.market.fetch_offer(project_id, index) if is_sealed else None
     return Progress(
         project_id=project_id,
         index=index,
@@ -124,20 +154,27 @@ async def fetch_progress(reader: Reader, project_id: ProjectId, index: Submissio
         report_cid=report_cid,
         is_claim=index != BASELINE_INDEX and competition.deadline != 0 and not competition.is_check(index),
         kind=classify_submission(competition, index),
-        miss=await _fetch_miss(reader, project_id, submission, project.min_gain) if is_miss else "",
+        miss=await _fetch_miss(reader, project_id, submission, project, offer) if is_miss else "",
         reward=reward,
         reduction=_explain_reduction(project, submission, reward) if reward else "",
         prize=winner.amount if winner else "",
         lost_bond="" if lost is None or has_won else await _format_lost_bond(reader, project, lost),
         lost_bond_wei=lost,
+        is_sealed=is_sealed,
+        price=None if offer is None else offer.price,
+        is_key_published=None if offer is None else offer.key is not None,
+        is_key_awaited=withheld is not None and withheld.status is RewardStatus.AWAITING_KEY,
     )
 
 
-async def log_reward(reader: Reader, project_id: ProjectId, index: SubmissionIndex) -> None:
-    """Log a final submission's reward, if it has one."""
+async def log_result(reader: Reader, project_id: ProjectId, index: SubmissionIndex) -> None:
+    """Log a final submission's reward or, if a sealed model has earned none, the reason."""
     with suppress(Retry):  # an outage must not make a finished submission look failed
-        if reward := (await fetch_progress(reader, project_id, index)).reward:
-            log_notice(Notice("reward", str(reward)))
+        progress = await fetch_progress(reader, project_id, index)
+        if progress.is_key_published is False:
+            log_notice(Notice("outcome", f"{progress.submission.outcome.name}. {progress.explanation}"))
+        elif progress.reward:
+            log_notice(Notice("reward", str(progress.reward)))
 
 
 async def fetch_events(reader: Reader, project_id: ProjectId, index: SubmissionIndex) -> Sequence[Seen]:
@@ -209,16 +246,21 @@ async def _fetch_stakes(reader: Reader, opened: TaskOpened | None) -> Mapping[Op
     return sealed.stakes
 
 
-async def _fetch_miss(reader: Reader, project_id: ProjectId, submission: Submission, min_gain: int) -> str:
+async def _fetch_miss(
+    reader: Reader, project_id: ProjectId, submission: Submission, project: StoredProject, offer: Offer | None
+) -> str:
     from zarathustra.formats.gain_texts import explain_miss
     from zarathustra.sdk.projects.scoring import fetch_measure  # loads numpy
 
+    if offer is not None and submission.gain_lower_bound >= project.min_gain:
+        token = await reader.tokens.fetch(project.token)
+        return explain_refused_win(project, gain=submission.gain_lower_bound, price=offer.price, token=token)
     return explain_miss(
         await fetch_measure(reader, project_id),
         champion=submission.champion_score,
         challenger=submission.challenger_score,
         bound=submission.gain_lower_bound,
-        min_gain=min_gain,
+        min_gain=project.min_gain,
     )
 
 

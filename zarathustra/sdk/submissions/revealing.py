@@ -4,6 +4,7 @@
                                           └ yes ─ score locally ─ can win ┘
                                                                 └ cannot ─ give up for one fee; the model stays private
 
+A sealed model skips all of that: it is uploaded and offered at once, and its price protects it from a new champion.
 Every error is retried until the submission is revealed and uploaded, or final.
 """
 
@@ -22,12 +23,11 @@ from zarathustra.core.project import SubmissionStatus
 from zarathustra.core.reasons import MACHINE_REASONS, Reason
 from zarathustra.core.rewards import compute_unpaid
 from zarathustra.core.turn import LAST_BLOCKS, Action, Plan, Turn, choose_plan
-from zarathustra.core.types import ProjectId, SubmissionIndex
+from zarathustra.core.types import SubmissionIndex
 from zarathustra.sdk.evaluation.dry_runs import Trial
-from zarathustra.sdk.network.client import Client, Reader
+from zarathustra.sdk.network.client import Client
 from zarathustra.sdk.network.polling import POLL_SECONDS
 from zarathustra.sdk.projects.champion_records import fetch_champion_record
-from zarathustra.sdk.projects.download import fetch_spec
 from zarathustra.sdk.submissions.champion_check import TryModel, predict_verdict
 from zarathustra.sdk.submissions.contributor import find_submission, read_saved_parameters, show
 from zarathustra.sdk.submissions.retrying import Notice, Notify, can_never_reveal, retry
@@ -65,7 +65,7 @@ class Revealer:
         if index is None:
             raise Retry(Reason.STALE_HEAD, "the node no longer shows the commit")
         turn, model = await fetch_turn(self._reader, ticket, index), self._tickets.find_parameters(ticket)
-        if turn.status is SubmissionStatus.COMMITTED:
+        if turn.status is SubmissionStatus.COMMITTED and ticket.offer is None:
             if not turn.is_due and not self._is_wait_announced:
                 await self._announce_wait(index, turn)
             if await wait_for_action(client, ticket, index) is Action.REVEAL:
@@ -186,8 +186,3 @@ class Revealer:
         else:
             self._tickets.forget_parameters(ticket)  # first: a later `resume` would upload it and lose the bond
             await self._client.market.reveal(self._project_id, index, ticket.parameters_cid, ticket.salt)
-
-
-async def has_python_evaluator(reader: Reader, project_id: ProjectId) -> bool:
-    """Return whether a project is scored by its owner's code."""
-    return (await fetch_spec(reader, project_id, "evaluator")).has_python_evaluator

@@ -1,15 +1,16 @@
 """Tickets: local files with the salt and CID needed to reveal a commitment. They are saved before anything is paid.
 
     <folder>/<chain id>-<project id>-<commitment>.json            open ticket: may still need its commit or reveal
-    <folder>/<chain id>-<project id>-<commitment>.safetensors     the model, until it is revealed
+    <folder>/<chain id>-<project id>-<commitment>.safetensors     the file to upload, sealed or plain
     <folder>/<chain id>-<project id>-<commitment>.payer           empty marker: another account pays the bond
     <folder>/<chain id>-<project id>-<commitment>.forced          empty marker: reveal despite the reward's cap
     <folder>/<chain id>-<project id>-<commitment>.note            the contributor's note, until a relayer has it
     <folder>/<chain id>-<project id>-<commitment>.payment         payment journal, as in `payment_folder.py`
     <folder>/finished/<chain id>-<project id>-<commitment>.json   archived ticket: the submission is final
 
-A ticket is written once and never changed. It does not store the submission's index, which is read from the chain. The
-file discloses the model's CID before the reveal, so only its owner can read it.
+A plain model has a `ticket/1`. A sealed one has a `ticket/2`, which adds its key and its price. Only the price ever
+changes. A ticket does not store the submission's index, which is read from the chain. The file is enough to find and
+decrypt the model, so only its owner can read it.
 """
 
 import fnmatch
@@ -29,14 +30,18 @@ from zarathustra.core.decoding import NotUnicodeError, decode_unicode
 from zarathustra.core.digests import commitment
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
-from zarathustra.core.types import Address, BlockNumber, Cid, ProjectId
+from zarathustra.core.sealing import KEY_BYTES, Recipients, Seller
+from zarathustra.core.types import MAX_OPERATORS, Address, BlockNumber, Cid, ProjectId, SetVersion, Wei
+from zarathustra.formats.sealed_model import hash_key
 from zarathustra.sdk.accounts.payment_journal import Payment
 from zarathustra.store.cid import canonical_cid
-from zarathustra.system.atomic_files import PRIVATE, create_file, lock_folder, sync_folder
+from zarathustra.system.atomic_files import PRIVATE, create_file, lock_folder, replace_file, sync_folder
 
 FORMAT: Final = "ticket/1"
-MAX_TICKET_BYTES: Final = 4096
+SEALED_FORMAT: Final = "ticket/2"
+MAX_TICKET_BYTES: Final = 32 * 1024  # room for the keys of the largest operator set
 SALT_LENGTH: Final = 32
+MAX_PRICE: Final = 2**96 - 1
 FINISHED: Final = "finished"
 _HEX: Final = re.compile(r"([0-9a-fA-F]{2})*")
 # Matches temporary files, tickets and models. Users may keep other files in the folder.
@@ -44,8 +49,29 @@ _OWN_NAME: Final = re.compile(r"\.?\d+-\d+-[0-9a-f]{64}\.(json|safetensors)(\.[0
 
 
 @dataclass(frozen=True)
+class Seal:
+    """The private facts about a sealed file: the plain model's CID, and what it takes to open or rebuild the file."""
+
+    model_cid: Cid
+    key: bytes = field(repr=False)
+    recipients: Recipients
+    is_price_stated: bool = False  # by the contributor, so that no later dry run changes it
+
+
+@dataclass(frozen=True)
+class OfferTerms:
+    """The terms that an offer publishes beside a sealed file's CID."""
+
+    price: Wei
+    key_hash: bytes
+
+
+@dataclass(frozen=True)
 class Ticket:
-    """The private record of one submission: the model's CID and the salt that are needed to reveal its commitment."""
+    """The private record of one submission: the file's CID and the salt that are needed to reveal its commitment.
+
+    A sealed model's ticket also has an `offer` and a `seal`. Whoever sends the offer for its author gets no `seal`.
+    """
 
     chain_id: int
     market: Address
@@ -54,6 +80,28 @@ class Ticket:
     parameters_cid: Cid
     salt: bytes = field(repr=False)
     drawn_at: BlockNumber  # the latest block when the ticket was created; the commit is no earlier
+    offer: OfferTerms | None = None
+    seal: Seal | None = None
+
+    @property
+    def model_cid(self) -> Cid:
+        """The CID of the plain model."""
+        return self.seal.model_cid if self.seal else self.parameters_cid
+
+    @property
+    def key(self) -> bytes | None:
+        """The key of a sealed model."""
+        return self.seal.key if self.seal else None
+
+    @property
+    def seller(self) -> Seller:
+        return Seller(self.market, self.project_id, self.contributor)
+
+    def with_price(self, price: Wei) -> "Ticket":
+        """Return a sealed model's ticket with an offer at this price."""
+        if self.seal is None:
+            raise ValueError("only a sealed model has a price")
+        return replace(self, offer=OfferTerms(price, hash_key(self.seal.key)))
 
     @property
     def commitment(self) -> bytes:
@@ -80,8 +128,26 @@ class OpenTickets:
 
 
 def encode_ticket(ticket: Ticket) -> str:
-    """Return the ticket as JSON."""
-    document = {
+    """Return the ticket as JSON. That of a sealed model contains its key."""
+    document = describe_commitment(ticket)
+    if seal := ticket.seal:
+        if ticket.offer is None:
+            raise ValueError("a sealed model's ticket needs a price")
+        document |= {
+            "format": SEALED_FORMAT,
+            "model_cid": seal.model_cid,
+            "key": "0x" + seal.key.hex(),
+            "operator_set": seal.recipients.set_id,
+            "recipients": ["0x" + key.hex() for key in seal.recipients.keys],
+            "price": str(ticket.offer.price),
+            "is_price_stated": seal.is_price_stated,
+        }
+    return json.dumps(document, indent=2) + "\n"
+
+
+def describe_commitment(ticket: Ticket) -> dict[str, object]:
+    """Return the fields of `ticket/1`. They open the commitment, but not a sealed model."""
+    return {
         "format": FORMAT,
         "chain_id": ticket.chain_id,
         "market": "0x" + ticket.market.hex(),
@@ -91,35 +157,46 @@ def encode_ticket(ticket: Ticket) -> str:
         "salt": "0x" + ticket.salt.hex(),
         "drawn_at": ticket.drawn_at,
     }
-    return json.dumps(document, indent=2) + "\n"
 
 
 def parse_ticket(text: str) -> Ticket:
     """Parse a ticket's JSON. Raises Invalid(BAD_TICKET) with the cause."""
-    document = parse_document(text, FORMAT)
-    try:
-        cid = canonical_cid(_take_text(document, "parameters_cid"))
-    except Invalid as error:
-        raise Invalid(Reason.BAD_TICKET, "parameters_cid is not a CID") from error
-    return Ticket(
+    document = parse_document(text, FORMAT, SEALED_FORMAT)
+    ticket = Ticket(
+        parameters_cid=_parse_cid_field(document, "parameters_cid"),
         chain_id=parse_uint_field(document, "chain_id"),
         market=Address(parse_hex_field(document, "market", 20)),
         contributor=Address(parse_hex_field(document, "contributor", 20)),
         project_id=ProjectId(parse_uint_field(document, "project_id")),
-        parameters_cid=cid,
         salt=parse_hex_field(document, "salt", SALT_LENGTH),
         drawn_at=BlockNumber(parse_uint_field(document, "drawn_at")),
     )
+    if document["format"] == FORMAT:
+        return ticket
+    return replace(ticket, seal=_parse_seal(document)).with_price(parse_price_field(document))
 
 
-def parse_document(text: str, form: str) -> dict[str, Any]:
-    """Parse a JSON object whose `format` field must equal `form`. Raises Invalid(BAD_TICKET)."""
+def _parse_seal(document: dict[str, Any]) -> Seal:
+    listed, is_price_stated = document.get("recipients"), document.get("is_price_stated")
+    if not isinstance(listed, list) or not 1 <= len(listed) <= MAX_OPERATORS:
+        raise Invalid(Reason.BAD_TICKET, f"recipients is not a list of 1 to {MAX_OPERATORS} keys")
+    if not isinstance(is_price_stated, bool):
+        raise Invalid(Reason.BAD_TICKET, "is_price_stated is not true or false")
+    keys = tuple(parse_hex_field({"a recipient": key}, "a recipient", KEY_BYTES) for key in listed)
+    recipients = Recipients(SetVersion(parse_uint_field(document, "operator_set")), keys)
+    key = parse_hex_field(document, "key", KEY_BYTES)
+    return Seal(_parse_cid_field(document, "model_cid"), key, recipients, is_price_stated)
+
+
+def parse_document(text: str, *forms: str) -> dict[str, Any]:
+    """Parse a JSON object whose `format` field must be one of `forms`. Raises Invalid(BAD_TICKET)."""
     try:
         document = parse_json(text)
     except ValueError as error:
-        raise Invalid(Reason.BAD_TICKET, f"the file is not the JSON of {form}", cause=error) from error
-    if not isinstance(document, dict) or document.get("format") != form:
-        raise Invalid(Reason.BAD_TICKET, f"the file is not a JSON object with the format {form!r}")
+        raise Invalid(Reason.BAD_TICKET, f"the file is not the JSON of {' or '.join(forms)}", cause=error) from error
+    if not isinstance(document, dict) or document.get("format") not in forms:
+        names = " or ".join(map(repr, forms))
+        raise Invalid(Reason.BAD_TICKET, f"the file is not a JSON object with the format {names}")
     return document
 
 
@@ -164,6 +241,11 @@ class TicketFolder:
                 self._remove_incomplete()
             self._create(path, ticket, parameters)
         return path, ticket
+
+    def save_price(self, path: Path, ticket: Ticket) -> None:
+        """Replace a ticket with one that differs only in its price. Raises Invalid(BAD_TICKET)."""
+        with self._lock_for_writing(path):
+            replace_file(path, encode_ticket(ticket).encode(), mode=PRIVATE)
 
     def keep_parameters(self, ticket: Ticket, parameters: bytes) -> None:
         """Save a copy of a submission's model unless one exists.
@@ -223,7 +305,7 @@ class TicketFolder:
         for path in self._list_files(f"{ticket.chain_id}-{ticket.project_id}-*.json"):
             with suppress(Invalid):  # `list_open` reports damaged files
                 other = load_ticket(path)
-                if path not in known and replace(other, salt=ticket.salt, drawn_at=ticket.drawn_at) == ticket:
+                if path not in known and (other.seller, other.model_cid) == (ticket.seller, ticket.model_cid):
                     return path, other
         return None
 
@@ -267,6 +349,16 @@ class TicketFolder:
             is_here = deployment.has_project(ticket.chain_id, ticket.market, ticket.project_id)
             if is_here and ticket.contributor == contributor:
                 found.tickets.append((path, ticket))
+                if ticket.seal:
+                    _make_private(path)
+        return found
+
+    def list_all(self, chain_id: int, project_id: ProjectId) -> list[Ticket]:
+        """Return a project's readable tickets of all accounts, open or archived."""
+        pattern, found = f"{chain_id}-{project_id}-*.json", []
+        for path in (*self._list_files(pattern), *(self._folder / FINISHED).glob(pattern)):
+            with suppress(Invalid):  # `list_open` reports damaged files
+                found.append(load_ticket(path))
         return found
 
     def is_archived(self, ticket: Ticket) -> bool:
@@ -323,6 +415,13 @@ class TicketFolder:
             raise Invalid(Reason.BAD_TICKET, "cannot archive the ticket", path=path, error=error.strerror) from error
 
 
+def _make_private(path: Path) -> None:
+    """Hide a ticket from the machine's other users. A browser's download, or a copy, is usually readable by all."""
+    with suppress(OSError):  # a read-only folder must not prevent the offer
+        if path.stat().st_mode & 0o077:
+            path.chmod(PRIVATE)
+
+
 def _name_ticket(chain_id: int, project_id: ProjectId, commitment: bytes) -> str:
     return f"{chain_id}-{project_id}-{commitment.hex()}.json"
 
@@ -361,6 +460,21 @@ def parse_uint_field(document: dict[str, Any], name: str) -> int:
     if type(value) is not int or not 0 <= value < 2**256:
         raise Invalid(Reason.BAD_TICKET, f"{name} is not a whole number, zero or more")
     return value
+
+
+def parse_price_field(document: dict[str, Any]) -> Wei:
+    """Return the field `price`, a string of digits because JavaScript rounds large numbers. Raises Invalid."""
+    digits = _take_text(document, "price")
+    if re.fullmatch("[0-9]{1,29}", digits) is None or int(digits) > MAX_PRICE:
+        raise Invalid(Reason.BAD_TICKET, "price is not a whole number of wei")
+    return Wei(int(digits))
+
+
+def _parse_cid_field(document: dict[str, Any], name: str) -> Cid:
+    try:
+        return canonical_cid(_take_text(document, name))
+    except Invalid as error:
+        raise Invalid(Reason.BAD_TICKET, f"{name} is not a CID") from error
 
 
 def _take_text(document: dict[str, Any], name: str) -> str:

@@ -48,14 +48,21 @@ async def fetch_turn(reader: Reader, ticket: Ticket, index: SubmissionIndex) -> 
     if stored.contributor != ticket.contributor:
         raise Invalid(Reason.BAD_TICKET, "the submission belongs to another account", index=index)
     ahead, is_hidden = max(0, index - project.head), stored.status is SubmissionStatus.COMMITTED
+    if ticket.offer is not None:  # it needs no turn, and its file may be uploaded at any time
+        left = await _count_blocks_left(reader, ticket, index) if is_hidden else None
+        return Turn(stored.status, is_due=True, blocks_left=left, ahead=ahead)
     is_in_turn = reader.deployment.release.reveals_in_turn
     if is_in_turn and (ahead or not is_hidden):
         return Turn(stored.status, ahead=ahead)
-    last = await market.fetch_reveal_end(project_id, index) if is_hidden else None
-    blocks_left = None if last is None else last - await reader.tasks.fetch_block_number()
+    blocks_left = await _count_blocks_left(reader, ticket, index) if is_hidden else None
     is_due = project.status is not ProjectStatus.SUSPENDED and await market.fetch_can_reveal(project_id, index)
     is_task_certain = is_in_turn or await _is_evaluation_certain(reader, ticket, project, ahead)
     return Turn(stored.status, is_due, is_task_certain, blocks_left, ahead)
+
+
+async def _count_blocks_left(reader: Reader, ticket: Ticket, index: SubmissionIndex) -> int | None:
+    last = await reader.market.fetch_reveal_end(ticket.project_id, index)
+    return None if last is None else last - await reader.tasks.fetch_block_number()
 
 
 async def _is_evaluation_certain(reader: Reader, ticket: Ticket, project: StoredProject, ahead: int) -> bool:

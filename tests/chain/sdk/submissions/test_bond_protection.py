@@ -10,9 +10,11 @@ import pytest
 
 from tests.kit.chain.accounts import open_account, publish
 from tests.kit.chain.market import ACCOUNTS, CONTRIBUTOR, IMPROVED, OWNER, TestMarket, Verdict
+from tests.kit.chain.releases import on_unsealed_contracts
 from tests.kit.dry_runs import lack_sandbox, never_score, predict
 from tests.kit.line_project import GOAL, LINE_TERMS, build_artefacts, build_model, open_with_key
 from tests.kit.waiting import within
+from zarathustra.chain.contract_releases import NEWEST, SEVENTH
 from zarathustra.chain.contracts import COIN
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.outcomes import Code, Outcome
@@ -106,7 +108,7 @@ async def test_python_stops_for_the_recorded_dry_run(notebook, tmp_path, monkeyp
     )
     project = ProjectHandle(connection, 1)
     file.write_bytes(BAD)
-    assert "lose your bond of" in repr(await asyncio.to_thread(project.dry_run, file))
+    assert "cost you the fee of" in repr(await asyncio.to_thread(project.dry_run, file))
     monkeypatch.setattr(dry_runs, "_try_against_champion", never_score)
 
     for send in (project.submit, project.commit):
@@ -127,6 +129,7 @@ async def test_dry_run_without_a_verdict_on_the_model_stops_the_submission(noteb
 
 
 @pytest.mark.parametrize("uses_wallet", [False, True])
+@on_unsealed_contracts
 async def test_model_that_operators_judged_worse_is_not_paid_for_again(notebook, uses_wallet):
     if uses_wallet:
         notebook.client = replace(notebook.client, derive_salt=None)
@@ -200,7 +203,7 @@ async def test_sponsored_entry_that_would_lose_its_bond_needs_force(notebook):
     with pytest.raises(Invalid, match="WORSE in a dry run"):
         await prepare_entry(notebook.client, notebook.tickets, 1, FAIR)
     ticket = await prepare_entry(notebook.client, notebook.tickets, 1, FAIR, force=True)
-    assert ticket.parameters_cid == compute_cid(FAIR)
+    assert ticket.model_cid == compute_cid(FAIR)
 
 
 @pytest.mark.parametrize("notebook", [GOAL, None], indirect=True)
@@ -224,6 +227,7 @@ async def test_unpaid_ticket_is_checked_again_when_it_is_resumed_unless_it_was_f
     assert await notebook.count_bonds() == 1
 
 
+@on_unsealed_contracts
 async def test_hopeless_model_that_is_overtaken_in_the_queue_stays_private(notebook):
     await notebook.add_rival(wins=False)
     await commit_model(notebook.client, notebook.tickets, 1, FAIR, force=True)
@@ -235,6 +239,7 @@ async def test_hopeless_model_that_is_overtaken_in_the_queue_stays_private(noteb
 
 
 @pytest.mark.parametrize("is_interrupted", [False, True])
+@on_unsealed_contracts
 async def test_rival_who_wins_just_before_the_commit_costs_one_fee(notebook, is_interrupted):
     market, client = notebook.market, notebook.client
     await notebook.add_rival(wins=False)
@@ -258,6 +263,7 @@ async def test_copy_of_the_champion_is_stopped(notebook):
         await notebook.submit(build_artefacts().parameters, score=never_score)
 
 
+@pytest.mark.parametrize("market", [NEWEST, SEVENTH], ids=["sealed", "plain"], indirect=True)
 async def test_key_and_model_restore_a_submission_until_it_is_final(notebook):
     await notebook.add_rival(wins=False)
     index = await commit_model(notebook.client, notebook.tickets, 1, BEST, force=True)
@@ -281,6 +287,7 @@ async def test_commit_from_long_ago_is_restored(market, tmp_path):
         assert (await within(enter(client, TicketFolder(tmp_path / machine), 1, BEST))).index == 1
 
 
+@on_unsealed_contracts
 async def test_ticket_with_a_random_salt_still_works_and_is_not_paid_again(notebook):
     await commit_model(replace(notebook.client, derive_salt=None), notebook.tickets, 1, BEST, force=True)
     assert (await notebook.submit(BEST)).index == 1

@@ -7,6 +7,7 @@ import pytest
 
 from tests.kit.chain.accounts import open_account, publish
 from tests.kit.chain.market import ACCOUNTS, CONTRIBUTOR, ETHER, OWNER, Verdict, deploy_release, open_market
+from tests.kit.chain.releases import on_unsealed_contracts
 from tests.kit.dry_runs import lack_sandbox
 from tests.kit.goals import write_report
 from tests.kit.line_project import GOAL, LINE_TERMS, build_artefacts, build_model, open_with_key
@@ -92,6 +93,7 @@ async def test_dry_run_predicts_a_capped_miss_and_a_capped_win_and_both_verify(m
     ("loss", "force", "outcome"),
     [(0.125, False, Outcome.UNREVEALED), (0.125, True, Outcome.NONE), (0.02, False, Outcome.NONE)],
 )
+@on_unsealed_contracts
 async def test_overtaken_model_stays_private_if_the_cap_halves_its_reward(
     market, client, tmp_path, loss, force, outcome
 ):
@@ -109,6 +111,7 @@ async def test_overtaken_model_stays_private_if_the_cap_halves_its_reward(
 
 
 @pytest.mark.parametrize(("measured", "outcome"), [(0.25, Outcome.UNREVEALED), (1, Outcome.NONE)])
+@on_unsealed_contracts
 async def test_unchecked_overtaken_model_stays_private_only_if_the_cap_is_used_up(
     market, client, tmp_path, measured, outcome
 ):
@@ -147,7 +150,9 @@ async def test_no_bond_is_paid_if_a_win_during_the_command_halves_the_reward(mar
 async def test_submission_warns_of_a_noisy_test_without_running_it(market, client, tmp_path, spread, is_noisy):
     notices = []
     await open_project(market, spread=spread, terms=replace(CAPPED, reward_rate=10**12))
-    await commit_model(client, TicketFolder(tmp_path / "tickets"), 1, build_model(0.5), notices.append, force=True)
+    await commit_model(
+        client, TicketFolder(tmp_path / "tickets"), 1, build_model(0.5), notices.append, force=True, min_reward=0
+    )
     assert any("The test is noisy" in notice.text for notice in notices) == is_noisy  # spread / √31 against 6 %
     assert await fetch_owner_warnings(client.reader, 1) == []
 

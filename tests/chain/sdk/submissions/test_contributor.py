@@ -21,6 +21,7 @@ from tests.kit.chain.market import (
     deploy_first_release,
     open_market,
 )
+from tests.kit.chain.releases import on_unsealed_contracts
 from tests.kit.waiting import until, within
 from zarathustra.chain import abi
 from zarathustra.chain.contracts import SendingContract
@@ -151,6 +152,7 @@ async def test_model_is_uploaded_and_pinned_on_its_turn_or_once_it_has_a_task(ma
     assert scene.outside.told == ["add", "pin"] * 2
 
 
+@on_unsealed_contracts
 async def test_reveal_waits_if_paused_and_stops_its_timer_if_operators_are_too_few(market: TestMarket) -> None:
     scene = await Scene.open(market)
     await market.certify(Verdict())

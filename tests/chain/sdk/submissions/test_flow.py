@@ -19,6 +19,7 @@ from tests.kit.chain.market import (
     deploy_release,
     open_market,
 )
+from tests.kit.chain.releases import on_unsealed_contracts
 from tests.kit.dry_runs import lack_sandbox
 from tests.kit.scoring.artefacts import PYTHON_EVALUATOR
 from tests.kit.simnet.projects import ARTEFACTS, BEST_PARAMETERS, BETTER_PARAMETERS
@@ -106,11 +107,13 @@ async def test_overtaken_model_loses_one_fee_and_stays_private_on_the_second_rel
     assert await market.reader.fetch_credit(market.contributor.address, COIN) == TERMS.bond - TERMS.fee
 
 
+@on_unsealed_contracts
 async def test_overtaken_model_is_revealed_if_it_cannot_be_scored_locally(market: TestMarket, tmp_path: Path) -> None:
     is_uploaded, text = await overtake(market, tmp_path, ARTEFACTS, lack_sandbox)
     assert (is_uploaded, "no sandbox" in text) == (True, True)
 
 
+@on_unsealed_contracts
 async def test_python_evaluator_warning_comes_before_the_ticket_is_created(market: TestMarket, tmp_path: Path) -> None:
     project_id = await publish(market, artefacts=replace(ARTEFACTS, evaluator=PYTHON_EVALUATOR))
     client, heard = open_account(market, ACCOUNTS[CONTRIBUTOR]), list[object]()

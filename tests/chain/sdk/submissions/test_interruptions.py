@@ -24,8 +24,9 @@ from zarathustra.chain.nodes.answers import Call
 from zarathustra.chain.sending.wallet import WalletSender
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.reasons import Reason
-from zarathustra.core.types import ProjectId, Wei
+from zarathustra.core.types import ProjectId, SubmissionIndex, Wei
 from zarathustra.drafting.baselines.networks import build_random_parameters
+from zarathustra.formats.sealed_model import is_sealed
 from zarathustra.sdk.accounts.payment_journal import PaymentFolder
 from zarathustra.sdk.network.client import Client
 from zarathustra.sdk.publishing.owner import publish_project, top_up
@@ -63,6 +64,10 @@ class Place:
 
     async def fetch_paid(self) -> int:
         return await self.market.reader.fetch_balance(self.market.deployment.model_submission)
+
+    async def has_offered_file(self) -> bool:
+        cid = await self.market.reader.fetch_parameters_cid(self.project_id, SubmissionIndex(1))
+        return is_sealed(await self.market.artefacts.fetch(cid, max_bytes=2 * len(MODEL)))
 
     async def has_model(self) -> bool:
         try:
@@ -125,10 +130,12 @@ async def test_payment_killed_at_any_step_is_resumed_and_made_once(place: Place,
                 await act(place, place.open_client(effects))
         except Killed:
             await rpc.call(fate)
-            assert await place.fetch_paid() > before or not await place.has_model(), (allowed, fate)
+            assert not await place.has_model(), (allowed, fate)
             async with mine_pending(rpc):
                 await act(place, place.open_client())
             await rpc.call("evm_setAutomine", True)
+            if act is submit:
+                assert await place.has_offered_file(), (allowed, fate)
             assert await place.fetch_paid() - before == PRICES[act], (allowed, fate)
         else:
             assert allowed >= 5

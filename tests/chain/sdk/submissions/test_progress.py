@@ -17,6 +17,7 @@ from tests.kit.chain.market import (
     deploy_first_release,
     open_market,
 )
+from tests.kit.chain.releases import on_unsealed_contracts
 from zarathustra.chain.events.search import EventSearch
 from zarathustra.cli.context import Steps
 from zarathustra.cli.contributor.follow import print_outcome
@@ -60,7 +61,7 @@ def format_loss(amount):
 
 @pytest.mark.parametrize(
     ("verdict", "owner_pays_misses", "lost"),
-    [(WORSE, False, TERMS.bond), (MISS, False, TERMS.fee), (MISS, True, 0), (IMPROVED, False, 0)],
+    [(WORSE, False, TERMS.fee), (MISS, False, TERMS.fee), (MISS, True, 0), (IMPROVED, False, 0)],
 )
 async def test_final_submission_shows_how_much_of_its_bond_is_lost(market, capsys, verdict, owner_pays_misses, lost):
     project_id = await publish(market, replace(TERMS, owner_pays_misses=owner_pays_misses))
@@ -78,7 +79,17 @@ async def test_final_submission_shows_how_much_of_its_bond_is_lost(market, capsy
     assert (await fetch(market, project_id, 0)).lost_bond_wei is None  # the baseline has no bond
 
 
+@on_unsealed_contracts
+async def test_worse_model_on_an_older_market_shows_that_it_lost_the_bond(market):
+    project_id = await publish(market)
+    index = await submit(market, project_id, "bafkmodel")
+    await market.certify(WORSE)
+    progress = await fetch(market, project_id, index)
+    assert (progress.lost_bond_wei, "costs the whole bond" in progress.explanation) == (TERMS.bond, True)
+
+
 @pytest.mark.parametrize("is_forfeited", [False, True])
+@on_unsealed_contracts
 async def test_overtaken_submission_shows_that_it_lost_only_the_fee(market, is_forfeited):
     project_id = await publish(market)
     await submit(market, project_id, "bafkwinner")

@@ -9,6 +9,7 @@ import pytest_asyncio
 from devnet.example import load_artefacts
 from tests.kit.chain.accounts import TERMS, open_account, publish
 from tests.kit.chain.market import ACCOUNTS, CONTRIBUTOR, IMPROVED, TestMarket, deploy_first_release, open_market
+from tests.kit.chain.releases import on_unsealed_contracts
 from zarathustra.chain.contracts import COIN
 from zarathustra.chain.nodes.quantities import format_data
 from zarathustra.chain.nodes.rpc import HttpRpc
@@ -25,8 +26,8 @@ from zarathustra.sdk.submissions.signed_reveals import (
 )
 from zarathustra.sdk.submissions.sponsored import (
     build_entry,
-    encode_entry,
     load_entry,
+    pack_entry,
     pay_entry,
     prepare_entry,
     sign_entry,
@@ -61,11 +62,12 @@ async def scene(market: TestMarket, tmp_path: Path) -> Scene:
     return Scene(market, author, payer, await publish(market), TicketFolder(tmp_path / "tickets"))
 
 
+@on_unsealed_contracts
 async def test_author_without_eth_gets_the_reward_and_the_payer_gets_the_bond(scene: Scene, tmp_path: Path) -> None:
     path = tmp_path / "entry.json"
     ticket = await scene.prepare()
     assert await scene.prepare() == ticket  # the same weights reuse their ticket
-    path.write_text(encode_entry(sign_entry(AUTHOR, ticket, scene.payer.address)))
+    path.write_bytes(pack_entry(sign_entry(AUTHOR, ticket, scene.payer.address)))
     assert ticket.salt.hex() not in path.read_text()
     index = await pay_entry(scene.payer, load_entry(path))
     assert await pay_entry(scene.payer, load_entry(path)) == index  # repeating it pays nothing
@@ -80,7 +82,7 @@ async def test_author_without_eth_gets_the_reward_and_the_payer_gets_the_bond(sc
 
 async def test_contract_author_validates_the_entry_signature_itself(scene: Scene) -> None:
     await scene.market.rpc.call("anvil_setCode", format_data(WALLET), ACCEPTS_ALL)
-    ticket = replace(await scene.prepare(), contributor=WALLET)
+    ticket = replace(await scene.prepare(), contributor=WALLET, seal=None)
     index = await pay_entry(scene.payer, build_entry(ticket, scene.payer.address, signature=b"whatever"))
     await send_reveal(scene.payer, SignedReveal(ticket, index, b"whatever"))  # type: ignore[arg-type]
     await scene.market.certify(IMPROVED)

@@ -12,9 +12,11 @@ from tests.kit.chain.deployment import DEPLOYMENT
 from tests.kit.full_disk import limit_files
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
-from zarathustra.core.types import Address, BlockNumber, Cid, ProjectId
+from zarathustra.core.sealing import Recipients
+from zarathustra.core.types import MAX_OPERATORS, Address, BlockNumber, Cid, ProjectId
 from zarathustra.sdk.submissions.tickets import (
     MAX_TICKET_BYTES,
+    Seal,
     Ticket,
     TicketFolder,
     encode_ticket,
@@ -31,6 +33,7 @@ TICKET = Ticket(
     salt=b"\x33" * 32,
     drawn_at=BlockNumber(99),
 )
+SEAL = Seal(TICKET.parameters_cid, b"K" * 32, Recipients(1, (b"\x55" * 32,)))
 
 
 def list_open(folder: TicketFolder, ticket: Ticket = TICKET) -> list[Ticket]:
@@ -45,6 +48,24 @@ def test_new_ticket_is_readable_only_by_its_owner(tmp_path: Path) -> None:
     assert stat.S_IMODE(path.stat().st_mode) == 0o600
     assert stat.S_IMODE(path.parent.stat().st_mode) == 0o700
     assert os.listdir(path.parent) == [path.name]
+
+
+def test_sealed_ticket_for_the_largest_operator_set_round_trips_and_hides_its_key(tmp_path: Path) -> None:
+    recipients = Recipients(3, tuple(bytes([number]) * 32 for number in range(MAX_OPERATORS)))
+    ticket = replace(TICKET, seal=replace(SEAL, recipients=recipients)).with_price(2**96 - 1)
+    assert load_ticket(TicketFolder(tmp_path).create(ticket)) == ticket
+    assert "KKK" not in repr(ticket)
+
+
+@pytest.mark.parametrize(
+    "damage",
+    [{"key": "0x11"}, {"price": 5}, {"price": str(2**96)}, {"recipients": []}, {"recipients": [7]}, {"model_cid": "x"}],
+)
+def test_damaged_sealed_ticket_is_refused_without_quoting_its_key(damage: dict[str, object]) -> None:
+    document = json.loads(encode_ticket(replace(TICKET, seal=SEAL).with_price(5)))
+    with pytest.raises(Invalid, match=r"^bad_ticket:") as caught:
+        parse_ticket(json.dumps(document | damage))
+    assert SEAL.key.hex() not in str(caught.value)
 
 
 def test_existing_ticket_is_not_overwritten(tmp_path: Path) -> None:

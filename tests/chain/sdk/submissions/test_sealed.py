@@ -1,0 +1,402 @@
+"""A sealed model stays secret until it is paid for, has a price, and costs at most one fee."""
+
+import asyncio
+import json
+import shutil
+import stat
+from dataclasses import dataclass, field, replace
+from pathlib import Path
+
+import pytest
+
+from tests.kit.chain.accounts import open_account, publish
+from tests.kit.chain.anvil import mine
+from tests.kit.chain.hooked_rpc import HookedRpc
+from tests.kit.chain.market import ACCOUNTS, CONTRIBUTOR, ETHER, OPERATOR_KEYS, OWNER, WORSE, TestMarket, Verdict
+from tests.kit.chain.releases import on_unsealed_contracts
+from tests.kit.dry_runs import lack_sandbox, never_score, predict
+from tests.kit.line_project import LINE_TERMS, build_artefacts, build_model, open_with_key
+from tests.kit.waiting import within
+from zarathustra.chain.contracts import COIN
+from zarathustra.chain.stored import RewardStatus
+from zarathustra.core.errors import Invalid, Retry
+from zarathustra.core.outcomes import Code, Outcome
+from zarathustra.core.project import RewardRule, SubmissionStatus
+from zarathustra.core.reasons import Reason
+from zarathustra.core.sealing import RECIPIENT_BLOCKS
+from zarathustra.formats.sealed_model import derive_operator_key, find_model_key, open_model
+from zarathustra.sdk.accounts.rewards import fetch_withheld_rewards
+from zarathustra.sdk.evaluation import dry_runs
+from zarathustra.sdk.network import polling
+from zarathustra.sdk.network.client import Client
+from zarathustra.sdk.projects.champion_records import fetch_champion_record
+from zarathustra.sdk.submissions import recipients, winner_key
+from zarathustra.sdk.submissions.extending import Extender
+from zarathustra.sdk.submissions.flow import commit_model, enter, find_ticket, resume_submission, wait_until_settled
+from zarathustra.sdk.submissions.progress import fetch_progress
+from zarathustra.sdk.submissions.retrying import Notice
+from zarathustra.sdk.submissions.signed_reveals import load_reveal, pack_reveal, send_reveal, sign_reveal
+from zarathustra.sdk.submissions.sponsored import load_entry, pack_entry, pay_entry, prepare_entry, sign_entry
+from zarathustra.sdk.submissions.tickets import TicketFolder
+from zarathustra.sdk.submissions.winner_key import KEEPER_BLOCKS, KeyPublisher
+from zarathustra.signing.keys import EcdsaSecretKey
+from zarathustra.store.unixfs import compute_cid
+
+pytest_plugins = ["tests.kit.chain.anvil_fixture"]
+
+RATE, GAIN = 2 * 10**11, 4_000_000
+REWARD = RATE * GAIN
+TERMS = replace(LINE_TERMS, reward_rule=RewardRule.CAPPED, reward_rate=RATE, max_reward=ETHER, pool=3 * ETHER)
+MODEL, OTHER = build_model(0.0123), build_model(0.5)
+WEIGHT = MODEL[-4:]
+WINS = predict(Outcome.IMPROVED, gain=GAIN)
+
+
+def improve(gain):
+    return Verdict(champion_score=900_000, challenger_score=900_000 + gain, gain_lower_bound=gain)
+
+
+@dataclass
+class Trainer:
+    """A contributor to project 1, which has a Python evaluator and pays for the gain."""
+
+    market: TestMarket
+    client: Client
+    machine: Path
+    notices: list[Notice] = field(default_factory=list)
+
+    @property
+    def tickets(self):
+        return TicketFolder(self.machine / "tickets")
+
+    @property
+    def output(self):
+        return " ".join(f"{notice.text} {notice.facts}" for notice in self.notices)
+
+    def lose_machine(self):
+        shutil.rmtree(self.machine)
+
+    async def submit(self, model=MODEL, score=WINS, **options):
+        notify = self.notices.append
+        return await within(enter(self.client, self.tickets, 1, model, notify=notify, score=score, **options))
+
+    async def commit(self, model=MODEL, **options):
+        """Commit after a dry run that has won."""
+        record = await fetch_champion_record(self.client.reader, 1)
+        record.save_dry_run(compute_cid(model), Outcome.IMPROVED, REWARD)
+        return await commit_model(self.client, self.tickets, 1, model, self.notices.append, **options)
+
+    async def resume(self, index):
+        found = await find_ticket(self.client, self.tickets, 1, index)
+        return await within(resume_submission(self.client, self.tickets, *found, score=never_score))
+
+    async def count_bonds(self):
+        return len(await self.market.reader.fetch_indexes_of(1, self.client.address))
+
+    async def fetch_price(self, index=1):
+        return (await self.market.reader.fetch_offer(1, index)).price
+
+    async def fetch_credit(self):
+        return await self.market.reader.fetch_credit(self.client.address, COIN)
+
+    async def fetch_progress(self, index=1):
+        return await fetch_progress(self.client.reader, 1, index)
+
+    async def download(self, index=1):
+        cid = await self.market.reader.fetch_parameters_cid(1, index)
+        return await self.market.artefacts.fetch(cid, max_bytes=9_999)
+
+    async def assert_secret(self, entered):
+        """Check that neither the store, the chain nor the messages give the model away."""
+        with pytest.raises(Retry):
+            await self.market.artefacts.fetch(compute_cid(MODEL), max_bytes=9_999)
+        file, key = await self.download(entered.index), entered.ticket.key
+        assert WEIGHT not in file
+        assert key not in file
+        assert key.hex() not in self.output + repr(entered)
+        assert (await self.market.reader.fetch_offer(1, entered.index)).key is None
+
+
+@pytest.fixture
+async def trainer(market, tmp_path, monkeypatch):
+    monkeypatch.setenv("XDG_CONFIG_HOME", str(tmp_path / "machine"))
+    monkeypatch.setattr(polling, "POLL_SECONDS", 0.01)
+    await publish(market, TERMS, artefacts=build_artefacts())
+    return Trainer(market, open_with_key(market, ACCOUNTS[CONTRIBUTOR]), tmp_path / "machine")
+
+
+async def expire(market):
+    task = await market.open_task()
+    await mine(market.rpc, TERMS.max_attempts * TERMS.attempt_blocks)
+    await market.center.expire_task(task.task_id)
+    await market.owner_market.advance(1, 1)
+
+
+async def remove_an_operator(market):
+    await market.governance.deregister_operator(OPERATOR_KEYS[-1].operator_id)
+    await market.governance.seal_operator_set()
+
+
+async def test_submit_offers_a_file_for_operators_at_half_of_the_recorded_dry_runs_reward(trainer, monkeypatch):
+    monkeypatch.setattr(dry_runs, "MAX_DRAWINGS", 1)
+    trial = await dry_runs.try_model(trainer.client.reader, 1, MODEL)
+
+    entered = await trainer.submit(score=never_score)
+
+    assert await trainer.fetch_price() == trial.reward // 2 > 0
+    file = await trainer.download()
+    for keys in OPERATOR_KEYS:
+        assert open_model(file, find_model_key(file, derive_operator_key(keys.ecdsa.reveal()))) == MODEL
+    await trainer.assert_secret(entered)
+    assert "without paying" not in trainer.output
+    assert {stat.S_IMODE(path.stat().st_mode) for path in trainer.tickets.path.iterdir()} == {0o600}
+
+
+@pytest.mark.parametrize("verdict", [Verdict(Code.INVALID, 0, 0), WORSE], ids=["evaluator fails", "late rival"])
+async def test_failure_on_operators_machines_costs_one_fee_and_keeps_the_model_secret(trainer, verdict):
+    entered = await trainer.submit()
+    await trainer.market.certify(verdict)
+    await within(wait_until_settled(trainer.client, trainer.tickets, entered))
+    assert await trainer.fetch_credit() == TERMS.bond - TERMS.fee
+    assert "comes back minus the fee" in (await trainer.fetch_progress()).explanation
+    await trainer.assert_secret(entered)
+
+
+async def test_gain_that_the_evaluator_shrinks_misses_the_price_and_says_so(trainer):
+    entered = await trainer.submit()
+    await trainer.market.certify(improve(GAIN // 2 - 1))
+    progress = await trainer.fetch_progress()
+    assert progress.submission.outcome is Outcome.NOT_IMPROVED
+    assert "below its price of 0.4 ETH" in progress.explanation
+    await trainer.assert_secret(entered)
+
+
+async def test_outage_buys_no_extension_and_the_model_is_submitted_again(trainer):
+    entered = await trainer.submit()
+    await expire(trainer.market)
+    await Extender(trainer.client, 1, 1, notify=trainer.notices.append).extend_if_due()
+    await expire(trainer.market)
+    await within(wait_until_settled(trainer.client, trainer.tickets, entered))
+
+    progress = await trainer.fetch_progress()
+    assert (progress.submission.outcome, await trainer.fetch_credit()) == (Outcome.EXPIRED, TERMS.bond)
+    assert "submit it again" in progress.explanation
+    assert "--max-extensions" in trainer.output
+    await trainer.assert_secret(entered)
+    assert (await trainer.submit()).index == 2
+
+
+async def test_contributor_offers_at_once_behind_absent_ones_who_time_out_together(trainer):
+    market = trainer.market
+    for number in range(3):
+        absent = open_account(market, EcdsaSecretKey.from_int(0xF00 + number))
+        await market.rpc.call("anvil_setBalance", "0x" + absent.address.hex(), hex(ETHER))
+        await absent.market.commit(1, absent.address.ljust(32, b"\0"), value=TERMS.bond)
+    entered = await trainer.submit()
+
+    for blocks in (TERMS.reveal_blocks, 11, 11, 11):  # each head gets ten blocks of its own
+        await mine(market.rpc, blocks)
+        await market.owner_market.advance(1, 16)
+
+    assert (await market.reader.fetch_stored_submission(1, entered.index)).status is SubmissionStatus.EVALUATING
+
+
+async def test_python_evaluator_without_a_dry_run_needs_a_stated_price(trainer):
+    for force in (False, True):
+        with pytest.raises(Invalid, match=r"needs a price.*no sandbox.*--min-reward"):
+            await trainer.submit(score=lack_sandbox, force=force)
+    assert (await trainer.count_bonds(), trainer.tickets.list_all(trainer.market.deployment.chain_id, 1)) == (0, [])
+    await trainer.submit(score=never_score, force=True, min_reward="0.25 ETH")
+    await trainer.submit(OTHER, force=True)
+    assert [await trainer.fetch_price(index) for index in (1, 2)] == [ETHER // 4, REWARD // 2]
+
+
+async def test_price_that_is_malformed_or_out_of_reach_pays_nothing(trainer):
+    for price, cause in ((0.5, "whole number"), ("1", "needs a unit"), ("-1 ETH", "min-reward"), ("2 ETH", "no win")):
+        with pytest.raises(Invalid, match=cause):
+            await trainer.submit(min_reward=price)
+    assert await trainer.count_bonds() == 0
+
+
+@on_unsealed_contracts
+async def test_older_market_gets_a_plain_model_with_a_warning_and_refuses_a_price(trainer):
+    with pytest.raises(Invalid, match="cannot honour"):
+        await trainer.submit(min_reward="0.25 ETH")
+    await trainer.submit(score=lack_sandbox)
+    assert (await trainer.download(), "read it without paying" in trainer.output) == (MODEL, True)
+
+
+async def test_commit_uploads_nothing_and_its_price_can_change_until_the_offer(trainer):
+    index = await trainer.commit()
+    _path, ticket = await find_ticket(trainer.client, trainer.tickets, 1, index)
+    with pytest.raises(Retry):
+        await trainer.market.artefacts.fetch(ticket.parameters_cid, max_bytes=9_999)
+    assert (ticket.offer.price, await trainer.commit(min_reward=7)) == (REWARD // 2, index)
+
+    await trainer.resume(index)
+    await trainer.submit(min_reward=8)
+
+    assert (await trainer.fetch_price(), await trainer.count_bonds()) == (7, 1)
+    assert "keeps its earlier price" in trainer.output
+
+
+async def test_another_machine_continues_after_the_operators_have_changed(trainer):
+    index = await trainer.commit()
+    await remove_an_operator(trainer.market)
+    for score in (WINS, never_score):  # the first sends the offer, and the second finds it
+        trainer.lose_machine()
+        entered = await trainer.submit(score=score)
+        assert (entered.index, await trainer.count_bonds()) == (index, 1)
+    assert await trainer.fetch_price() == REWARD // 2
+    assert open_model(await trainer.download(), entered.ticket.key) == MODEL
+
+    await trainer.market.certify(WORSE)
+    trainer.lose_machine()
+    with pytest.raises(Invalid, match=r"was WORSE than the same champion.*cost you the fee"):
+        await trainer.submit(score=never_score)
+
+
+async def test_wallets_ticket_and_the_model_continue_on_another_machine(trainer):
+    trainer.client = open_account(trainer.market, ACCOUNTS[CONTRIBUTOR])
+    index = await trainer.commit()
+    path, ticket = await find_ticket(trainer.client, trainer.tickets, 1, index)
+    trainer.tickets.forget_parameters(ticket)
+    path.chmod(0o644)
+
+    with pytest.raises(Invalid, match="submit its file again"):
+        await trainer.resume(index)
+    entered = await trainer.submit(score=never_score)
+
+    assert (entered.ticket, await trainer.count_bonds(), stat.S_IMODE(path.stat().st_mode)) == (ticket, 1, 0o600)
+    assert open_model(await trainer.download(), ticket.key) == MODEL
+
+
+async def test_no_bond_is_paid_unless_the_recipients_have_a_quorum(trainer):
+    market, tickets = trainer.market, trainer.tickets
+    ticket = await prepare_entry(trainer.client, tickets, 1, MODEL, force=True, min_reward=0)
+    payer = open_account(market, ACCOUNTS[OWNER])
+    await market.rotate_signing_key(0)
+    await market.governance.deregister_operator(OPERATOR_KEYS[1].operator_id)
+    await market.governance.deregister_operator(OPERATOR_KEYS[2].operator_id)
+    await market.governance.seal_operator_set()
+
+    for attempt in (
+        trainer.submit(score=never_score),
+        resume_submission(trainer.client, tickets, tickets.path / ticket.name, ticket, score=WINS),
+        pay_entry(payer, sign_entry(ACCOUNTS[CONTRIBUTOR], ticket, payer.address, tickets)),
+    ):
+        with pytest.raises(Invalid) as caught:
+            await attempt
+        assert caught.value.reason is Reason.QUORUM_UNREACHABLE
+    assert await trainer.count_bonds() == 0
+
+
+async def test_recipients_are_outdated_if_their_list_could_expire_before_the_offer(trainer, monkeypatch):
+    reader, listed = trainer.client.reader, (await trainer.market.operator_keys.fetch_roster()).recipients
+    await remove_an_operator(trainer.market)
+    replaced_at = await trainer.market.tasks.fetch_block_number()
+    for blocks_later, is_outdated in ((-1, False), (0, True)):
+
+        async def fetch_later_block(_reader, blocks_later=blocks_later):
+            return replaced_at + RECIPIENT_BLOCKS - TERMS.reveal_blocks + blocks_later
+
+        monkeypatch.setattr(type(reader.tasks), "fetch_block_number", fetch_later_block)
+        assert await recipients.are_outdated(reader, 1, listed) is is_outdated
+
+
+async def test_wait_publishes_the_key_once_the_keepers_time_is_over(trainer):
+    market, sent = trainer.market, []
+
+    async def record(calls):
+        sent.append(json.dumps([call.params for call in calls]))
+
+    entered = await trainer.submit()
+    await market.certify(improve(GAIN))
+    await mine(market.rpc, KEEPER_BLOCKS - 1)
+    watched = open_with_key(market, ACCOUNTS[CONTRIBUTOR], HookedRpc(market.rpc, before=record))
+    assert await KeyPublisher(watched, 1, 1, entered.ticket.key).publish_if_due()
+    assert entered.ticket.key.hex() not in "".join(sent)
+    progress = await trainer.fetch_progress()
+    assert (progress.is_finished, progress.reward.status) == (False, "awaiting_key")
+    assert await fetch_withheld_rewards(watched.reader, watched.address) == [progress.reward]
+
+    await mine(market.rpc, 1)
+    await within(wait_until_settled(trainer.client, trainer.tickets, entered))
+
+    assert (await market.reader.fetch_offer(1, 1)).key == entered.ticket.key
+    assert await trainer.fetch_credit() == TERMS.bond + REWARD
+    assert trainer.tickets.is_archived(entered.ticket)
+
+
+async def test_wait_publishes_the_key_on_a_private_chain_that_stands_still(trainer, monkeypatch):
+    monkeypatch.setattr(winner_key, "IDLE_SECONDS", 0)
+    entered = await trainer.submit()
+    await trainer.market.certify(improve(GAIN))
+    monkeypatch.setattr(type(trainer.client.reader.network), "allows_local_gateways", False)
+    assert await KeyPublisher(trainer.client, 1, 1, entered.ticket.key).publish_if_due()
+    monkeypatch.setattr(type(trainer.client.reader.network), "allows_local_gateways", True)
+    assert not await KeyPublisher(trainer.client, 1, 1, entered.ticket.key).publish_if_due()
+
+
+async def test_undone_win_ends_the_wait_and_says_so(trainer):
+    entered = await trainer.submit()
+    await trainer.market.certify(improve(GAIN))
+    await trainer.market.shorten_key_wait(1, 1)
+    waiting = asyncio.create_task(wait_until_settled(trainer.client, trainer.tickets, entered))
+    await trainer.market.owner_market.undo_win(1, 1)
+    await within(waiting)
+    progress = await trainer.fetch_progress()
+    assert ("win was undone" in progress.explanation, progress.reward.status) == (True, "returned")
+    assert (await trainer.market.reader.fetch_withheld(1, 1)).status is RewardStatus.NONE
+    await trainer.assert_secret(entered)
+
+
+async def test_copy_of_a_sealed_champion_is_stopped(trainer):
+    await trainer.market.win_sealed(1, OTHER, improve(GAIN))
+    with pytest.raises(Invalid, match="has won, and is already the champion"):
+        await trainer.submit(OTHER, score=never_score)
+    trainer.client = open_with_key(trainer.market, ACCOUNTS[OWNER])
+    with pytest.raises(Invalid, match="already the champion, so it cannot win"):
+        await trainer.submit(OTHER, score=never_score)
+
+
+async def test_note_that_contains_the_key_is_not_kept(trainer):
+    _path, ticket = await find_ticket(trainer.client, trainer.tickets, 1, await trainer.commit())
+    await trainer.commit(note=f"my ticket: {ticket.key.hex().upper()}")
+    assert (trainer.tickets.read_note(ticket), "contains a model's key" in trainer.output) == ("", True)
+
+
+async def test_sponsor_pays_and_offers_for_an_author_who_has_left(trainer, tmp_path):
+    market, key, path = trainer.market, EcdsaSecretKey.from_int(0xA17403), tmp_path / "entry"
+    author, payer = open_with_key(market, key), trainer.client
+    ticket = await prepare_entry(author, trainer.tickets, 1, MODEL, force=True, min_reward="0.25 ETH")
+    content = pack_entry(sign_entry(key, ticket, payer.address, trainer.tickets))
+    assert not any(secret in content for secret in (WEIGHT, ticket.key.hex().encode(), ticket.model_cid.encode()))
+    path.write_bytes(content[:-1])
+    with pytest.raises(Invalid, match="damaged or incomplete"):
+        load_entry(path)
+    path.write_bytes(content)
+
+    assert [await within(pay_entry(payer, load_entry(path))) for _ in range(2)] == [1, 1]
+
+    assert (await trainer.fetch_price(), open_model(await trainer.download(), ticket.key)) == (ETHER // 4, MODEL)
+    await market.certify(improve(GAIN))
+    await payer.market.publish_key(1, 1, ticket.key)
+    assert await market.reader.fetch_credit(author.address, COIN) == REWARD
+    assert await trainer.fetch_credit() == TERMS.bond
+
+
+async def test_sender_of_a_signed_offer_can_neither_read_the_model_nor_change_its_price(trainer, tmp_path):
+    index, path = await trainer.commit(), tmp_path / "offer"
+    _path, ticket = await find_ticket(trainer.client, trainer.tickets, 1, index)
+    file = trainer.tickets.find_parameters(ticket).read_bytes()
+    content = pack_reveal(sign_reveal(ACCOUNTS[CONTRIBUTOR], ticket, index, file))
+    assert not any(secret in content for secret in (WEIGHT, ticket.key.hex().encode(), ticket.model_cid.encode()))
+    path.write_bytes(content.replace(str(REWARD // 2).encode(), b"1"))
+    with pytest.raises(Invalid, match="signed by another account"):
+        load_reveal(path)
+    path.write_bytes(content)
+
+    await within(send_reveal(open_account(trainer.market, ACCOUNTS[OWNER]), load_reveal(path)))
+
+    assert (await trainer.fetch_price(), await trainer.download()) == (REWARD // 2, file)

@@ -1,6 +1,7 @@
 """The attacker of `luck`, which registers variations of a model and claims with the best after the release.
 
-It shares no code with the product's estimate of luck. Outputs are one column: a number, or the second class's logit.
+It shares no code with the product's estimate of luck. Outputs are a number, the second class's logit, or the logits of
+more classes.
 """
 
 from dataclasses import dataclass
@@ -8,13 +9,14 @@ from functools import cache
 from typing import Final
 
 import numpy as np
+from scipy.optimize import minimize
 
 from zarathustra.formats.preprocessing import Array
 from zarathustra.scoring.metrics import to_micro
 from zarathustra.scoring.rows import RowScorer
 
 VARIATIONS: Final = 10_000
-FINALISTS: Final = 3  # variations that are scored exactly; the shortlist is approximate only for AUC
+FINALISTS: Final = 3  # variations that are scored exactly under AUC, whose shortlist is approximate
 STEPS: Final = (0.03, 0.06, 0.12, 0.25, 0.5, 1.0)  # in logits, or in expected errors
 TOP_SHARES: Final = (1, 0.3, 0.05, 0.01)  # of the rows, on which noise is concentrated
 NUDGES: Final = (0.003, 0.03, 0.1, 0.3)
@@ -22,11 +24,12 @@ NUDGES: Final = (0.003, 0.03, 0.1, 0.3)
 
 @dataclass(frozen=True)
 class HiddenRows:
-    """A test set. `sizes` has the error that an entrant expects in each row of a regression, and else ones."""
+    """A test set. `sizes` and `days` are those of its rows in a `Field`."""
 
     scorer: RowScorer
     targets: Array
     sizes: Array
+    days: Array
 
     def score(self, outputs: Array) -> int:
         scores = self.scorer.score(self.scorer.measure(outputs, self.targets), self.targets, None)
@@ -35,28 +38,54 @@ class HiddenRows:
 
 
 def flood(rows: HiddenRows, outputs: Array) -> list[int]:
-    """Return the best score of each strategy: 10,000 variations with one kind of noise, or shifts and scalings."""
-    priority = rows.sizes if rows.scorer.metric.is_regression else outputs
-    moves = [step * rows.sizes * (priority >= np.quantile(priority, 1 - top)) for top in TOP_SHARES for step in STEPS]
-    effects = np.hstack([_compute_effects(rows, outputs, move) for move in moves]).astype(np.float32)
+    """Return the best score of each strategy: 10,000 variations with one kind of noise, or shifts and scalings.
+
+    The noise moves each row by itself, or all rows of a day together.
+    """
+    unit = _find_unit(rows, outputs)
+    priority = rows.sizes if rows.scorer.metric.is_regression else outputs.max(axis=1, keepdims=True)
+    moves = [step * unit * (priority >= np.quantile(priority, 1 - top)) for top in TOP_SHARES for step in STEPS]
     signs = _draw_signs(len(outputs))
-    totals = np.vstack([part.astype(np.float32) @ effects for part in np.array_split(signs, 50)])
-    noisy = [
-        max(rows.score(outputs + signs[one, :, None] * move) for one in np.argsort(column)[-FINALISTS:])
+    scores = _add_noise(rows, outputs, moves, signs)
+    if len(rows.days):
+        scores += _add_noise(rows, outputs, moves[: len(STEPS)], signs[:, rows.days - rows.days[0]])
+    unchanged = rows.score(outputs)
+    return [max(score, unchanged) for score in (*scores, _calibrate(rows, outputs))]
+
+
+def nudge(rows: HiddenRows, outputs: Array) -> list[int]:
+    """Return the best score of each strategy with two entries, which add and subtract noise or a constant."""
+    shift = _find_unit(rows, outputs)
+    noise = shift * np.random.default_rng(0).choice([-1, 1], (len(outputs), 1))
+    moves = [step * direction for direction in (noise, shift) for step in NUDGES]
+    return [max(rows.score(outputs + move), rows.score(outputs - move)) for move in moves]
+
+
+def _find_unit(rows: HiddenRows, outputs: Array) -> Array:
+    """Return a large change to each row. Of several logits, only the largest one changes."""
+    return np.asarray(rows.sizes * (outputs == outputs.max(axis=1, keepdims=True)))
+
+
+def _add_noise(rows: HiddenRows, outputs: Array, moves: list[Array], signs: Array) -> list[int]:
+    effects = np.hstack([_compute_effects(rows, outputs, move) for move in moves]).astype(np.float32)
+    totals = np.vstack([part.astype(np.float32) @ effects for part in np.array_split(signs, 200)])
+    finalists = FINALISTS if rows.scorer.metric.loss is None else 1
+    return [
+        max(rows.score(outputs + signs[one, :, None] * move) for one in np.argsort(column)[-finalists:])
         for move, column in zip(moves, totals.T, strict=True)
     ]
-    grid, centered = (-0.1, -0.03, -0.01, 0, 0.01, 0.03, 0.1), outputs - outputs.mean()
-    calibrated = max(
-        rows.score(outputs + shift * rows.sizes.mean() + scale * centered) for shift in grid for scale in grid
-    )
-    unchanged = rows.score(outputs)
-    return [max(score, unchanged) for score in (*noisy, calibrated)]
 
 
-def nudge(rows: HiddenRows, outputs: Array, *, entries: int) -> list[int]:
-    """Return the best score of each strategy with one entry, which adds noise, or two, which also subtract it."""
-    noise = rows.sizes * np.random.default_rng(0).choice([-1, 1], outputs.shape)
-    return [max(rows.score(outputs + sign * step * noise) for sign in (1, -1)[:entries]) for step in NUDGES]
+def _calibrate(rows: HiddenRows, outputs: Array) -> int:
+    """Return the score after the best scaling and shift of each column, which a fine grid of variations approaches."""
+    centered, size = outputs - outputs.mean(axis=0), rows.sizes.mean()
+
+    def compute_loss(changes: Array) -> float:
+        return -rows.score(outputs + changes[0] * centered + changes[1:] * size)
+
+    count = 1 + outputs.shape[1]
+    options = {"initial_simplex": 0.1 * np.eye(count + 1, count, -1), "xatol": 0.01, "fatol": 10}
+    return -int(minimize(compute_loss, np.zeros(count), method="Nelder-Mead", options=options).fun)
 
 
 @cache

@@ -38,7 +38,7 @@ from zarathustra.wire.evaluator import EvaluateResult
 
 pytest_plugins = ["tests.kit.chain.anvil_fixture"]
 
-INIT = "init credit --data credit.csv --target status --metric log-loss --baseline linear --holdout 0.5 --deadline 2d"
+INIT = "init credit --data credit.csv --target status --metric log-loss --baseline linear --holdout 0.7 --deadline 2d"
 USDC = 10**6
 
 
@@ -64,7 +64,7 @@ async def owner(anvil: Anvil, market: TestMarket, tmp_path: Path, monkeypatch) -
     monkeypatch.chdir(tmp_path)
     (tmp_path / "password").write_text(PASSWORD)
     save_ecdsa_keystore(Path("owner.json"), ACCOUNTS[OWNER], PASSWORD, cost=KeystoreCost.DEVELOPMENT)
-    write_credit_table(Path("credit.csv"), rows=1_000)
+    write_credit_table(Path("credit.csv"), rows=2_500)
     usdc = await deploy_usdc(market.contributor)
     contract = SendingContract(market.owner, market.deployment.get_contract(MODEL_SUBMISSION))
     await contract.send("setToken", usdc.address, USDC_MIN_FEE)
@@ -134,7 +134,8 @@ async def test_owner_offers_usdc_and_learns_that_the_win_may_be_luck(owner: Owne
     assert "licence Apache-2.0" in shown
     assert shown.endswith("# status outcome log loss gain 2 FINAL IMPROVED 0.4900 0.01000")
     assert "until block" not in shown
-    assert "WON log loss 0.4900 - 1 project 1: 2,918.8 USDC, won by 0x" in await owner.run("list")
+    reward = 2_500 * USDC + 10_000 * project.terms.reward_rate
+    assert f"WON log loss 0.4900 - 1 project 1: {reward / USDC:,g} USDC, won by 0x" in await owner.run("list")
     assert json.loads(await owner.run("show 1 --json"))["token"]["decimals"] == 6
     assert "closed project 1" in await owner.run("close 1")
 

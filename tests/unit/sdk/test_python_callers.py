@@ -18,7 +18,9 @@ def test_creation_check_and_prediction_show_their_progress_and_warnings(
     rows = pd.read_csv(table)
     number = rows.select_dtypes("float").columns[0]
     calls = (
-        lambda: create_competition(folder, table, target="status", prize="0.1 ETH", deadline="30d", baseline="linear"),
+        lambda: create_competition(
+            folder, table, target="status", prize="0.002 ETH", deadline="30d", baseline="linear"
+        ),
         lambda: check_project(folder),
         lambda: load_predictor(folder).predict(rows.assign(**{number: 1e9})),
     )

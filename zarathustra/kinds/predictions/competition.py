@@ -302,6 +302,7 @@ def _build_evaluator(setup: PredictionFiles, labels: Array, extras: Sequence[str
         positive_class=options.positive_class if needs_name or len(setup.target.classes) != 2 else None,
         weight=WEIGHT if options.weight else None,
         is_raw=True,
+        has_prize=options.prize is not None,
     )
     widths = {TARGET: len(setup.target_names), **dict.fromkeys(extras, 1)}
     return describe_scoring(INPUT, {"labels": widths}, {"target": TARGET, **scoring})

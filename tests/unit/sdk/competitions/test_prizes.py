@@ -33,16 +33,16 @@ MIN_FEE = 10**14
 
 @pytest.fixture(scope="module")
 def table(tmp_path_factory: pytest.TempPathFactory) -> Path:
-    return write_credit_table(tmp_path_factory.mktemp("data") / "credit.csv", rows=1_200)
+    return write_credit_table(tmp_path_factory.mktemp("data") / "credit.csv", rows=2_500)
 
 
 @pytest.fixture(scope="module")
 def draft(table: Path) -> Draft:
-    return build_competition(table, replace(OPTIONS, guaranteed=0.25, full_gain=0.2, licence="MIT"))
+    return build_competition(table, replace(OPTIONS, holdout=0.7, guaranteed=0.25, full_gain=0.2, licence="MIT"))
 
 
 def run_init(table: Path, folder: Path, *arguments: str) -> Result:
-    shared = ["--data", str(table), "--target", "status", "--holdout", "0.3", "--deadline", "30d"]
+    shared = ["--data", str(table), "--target", "status", "--holdout", "0.7", "--deadline", "30d"]
     command = ["project", "init", str(folder / "credit"), *shared, "--baseline", "linear", *arguments]
     return CliRunner().invoke(cli, command, env={"XDG_CONFIG_HOME": str(folder), "ZARATHUSTRA_NETWORK": None})
 
@@ -50,8 +50,9 @@ def run_init(table: Path, folder: Path, *arguments: str) -> Result:
 def test_written_terms_pay_from_the_guarantee_up_to_the_full_prize(draft: Draft) -> None:
     terms = parse_terms(draft.terms.decode(), ANY_LIMITS)
     loss = -parse_metadata(draft.artefacts.metadata).baseline_score
-    rewards = [compute_reward(terms, gain) / WEI_PER_ETHER for gain in (0, 1, loss // 10, loss // 5)]
-    assert rewards == pytest.approx([0, 0.5, 1.25, 2], abs=0.002)
+    margin = terms.min_gain
+    rewards = [compute_reward(terms, gain) / WEI_PER_ETHER for gain in (margin - 1, margin, loss // 10, loss // 5)]
+    assert rewards == pytest.approx([0, 0.5 + 1.5 * margin / (loss / 5), 1.25, 2], abs=0.002)
     assert compute_reward(terms, loss // 5) == draft.prize.compute_reward(loss // 5) == terms.pool
     assert (terms.bond, terms.budget, terms.fee) == (WEI_PER_ETHER // 10, 4 * terms.fee, 21 * MIN_FEE)
     assert has_plain_gain(draft.artefacts.evaluator)
@@ -60,10 +61,11 @@ def test_written_terms_pay_from_the_guarantee_up_to_the_full_prize(draft: Draft)
 def test_init_explains_the_offer_and_its_risks(table: Path, tmp_path: Path) -> None:
     ended = run_init(table, tmp_path, "--prize", "0.002 ETH")
     out, err = (" ".join(text.split()) for text in (ended.stdout, ended.stderr))
-    assert "The best entry that beats the baseline wins at least 0.001 ETH, and all 0.002 ETH if its AUC reaches" in out
-    assert "(10% closer to a perfect score)" in out
+    assert "The best entry that beats the baseline's log loss by 0.00" in out
+    assert "and all 0.002 ETH if its log loss reaches" in out
+    assert "(10% better)" in out
     assert "you cannot cancel. Expect to pay at least 0.001 ETH." in out
-    assert "On these 500 hidden rows, luck can decide" in err
+    assert "a smaller gain can be luck, and wins nothing. With twice as many hidden rows, it would be about" in out
     assert "cost 0.0003 ETH, which is 15% of the prize" in err
     assert parse_metadata(load_project(tmp_path / "credit").artefacts.metadata).licence == "Apache-2.0"
 
@@ -93,7 +95,7 @@ def test_bad_prize_options_are_rejected_before_anything_is_written(table: Path, 
 def test_next_round_inherits_the_licence_but_not_the_prize_or_the_key(draft: Draft, tmp_path: Path) -> None:
     last, new = (
         FinishedRound(draft.artefacts, draft.test_set, True),
-        write_credit_table(tmp_path / "new.csv", rows=600, seed=1),
+        write_credit_table(tmp_path / "new.csv", rows=2_000, seed=1),
     )
     options = Options(deadline=OPTIONS.deadline, holdout=1)
     proven = init_next_round(tmp_path / "proven", last, new, options)

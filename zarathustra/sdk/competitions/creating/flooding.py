@@ -8,6 +8,7 @@ bound: an attacker who predicts better which rows have large errors gains more.
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, replace
 from functools import partial
+from itertools import product
 from math import ceil, inf, prod, sqrt
 from statistics import NormalDist
 from typing import Final
@@ -26,16 +27,39 @@ from zarathustra.scoring.rows import RowScorer
 
 VARIATIONS: Final = 10_000
 CONFIDENCE: Final = 0.95
-DEVIATIONS: Final = NormalDist().inv_cdf(CONFIDENCE ** (1 / VARIATIONS))  # of the luckiest variation, above the mean
-MEDIAN_DEVIATIONS: Final = NormalDist().inv_cdf(0.5 ** (1 / VARIATIONS))
+# An attacker learns the errors' sizes from the training rows, and so gains more than we can from the hidden ones.
+SIZE_ALLOWANCE: Final = 1.4
 MAX_ROWS, MAX_CELLS, MIN_SAMPLE = 50_000, 200_000, 2_000  # a larger test set is sampled
 MAX_COLUMNS: Final = 8  # whose shifts are tried
 MAX_FEATURES: Final = 100  # from which the size of the errors is predicted
 STEPS: Final = tuple(2.0**power for power in range(-8, 3))  # in logits, or in typical errors
 ERROR_QUANTILES: Final = (0.7, 0.9, 0.95, 0.98, 0.99, 0.995, 0.998)  # above which rows get all the noise
+PERIODS: Final = (8, 32, 128)  # into which a variation may divide a test set by time, and shift each
+TEXT_SCALES: Final = tuple(np.geomspace(0.5, 2, 41))
 PILOT_DRAWS, FLIP_DRAWS, DRAWS = 12, 48, 128
 
 Variation = Callable[[np.random.Generator], Array]  # samples a variation's outputs
+
+
+def compute_rarity(variations: int) -> float:
+    """Return how many standard deviations above the mean the luckiest variation stays below, 19 times in 20."""
+    return NormalDist().inv_cdf(CONFIDENCE ** (1 / variations))
+
+
+DEVIATIONS: Final = compute_rarity(VARIATIONS)
+
+
+@dataclass(frozen=True)
+class Luck:
+    """A bot's gain in score: from shifting and scaling all outputs, and then from noise, which more rows reduce."""
+
+    calibration: float
+    noise: float
+
+    @property
+    def margin(self) -> Micro:
+        """The whole gain, rounded up to two digits, so that it can be published without revealing a label."""
+        return round_gain_up(self.calibration + self.noise)
 
 
 @dataclass(frozen=True)
@@ -50,6 +74,7 @@ class Sample:
     groups: Array | None = None
     share: float = 1.0
     rarity: float = DEVIATIONS  # of the luckiest variation, in standard deviations
+    is_by_time: bool = False  # the rows are in time order
 
     @property
     def deviations(self) -> float:
@@ -68,20 +93,23 @@ class Sample:
 
 
 def estimate_luck(
-    spec: ProjectSpec, baseline: bytes, test_set: bytes, *, base: bytes = b"", rarity: float = DEVIATIONS
-) -> Micro:
-    """Estimate the gain that the luckiest of 10,000 variations of the baseline stays below, 19 times in 20.
+    spec: ProjectSpec,
+    baseline: bytes,
+    test_set: bytes,
+    *,
+    base: bytes = b"",
+    rarity: float = DEVIATIONS,
+    is_by_time: bool = False,
+) -> Luck:
+    """Estimate the gain of the luckiest variation of a baseline that predicts labelled rows.
 
-    It is rounded up to two digits, so that it can be published without revealing a label. Raises Invalid if the
-    baseline cannot be scored on the test set. With a `rarity` of MEDIAN_DEVIATIONS, it is the median of that gain.
+    Raises Invalid if the baseline cannot be scored on the test set.
     """
     loaded = spec.load_evaluator(test_set, BLOCKS)
     if loaded.data is None:
         raise ValueError("only a competition has a test set")
     scorer, (model, tensors) = RowScorer.of(*loaded.goals), read_model(spec.architecture, baseline, base)
-    (given,), rows = model.inputs, loaded.data.rows
-    if scorer.metric.is_language_model:  # a likelihood gains at most z²/2 nats in total, whatever the noise
-        return round_gain_up(scorer.unit * rarity**2 / 2 / (rows * prod(given.shape)))
+    (given,) = model.inputs
     (targets,) = loaded.compute_targets({name: one for name, one in loaded.data.tensors.items() if name != given.id})
     chosen = _choose_rows(targets, prod(model.output_shapes[0]), has_classes=scorer.metric.is_classification)
     columns = {name: values[chosen] for name, values in loaded.data.tensors.items()}
@@ -91,13 +119,13 @@ def estimate_luck(
     (outputs,) = build_graph(model, tensors).run({given.id: inputs}).values()
     features = inputs[:, :MAX_FEATURES] if inputs.ndim == 2 and not given.is_integer else outputs[:, :0]
     weights, groups = loaded.compute_weights(columns), columns.get(GROUP)
-    sample = Sample(scorer, features, outputs, targets[chosen], weights, groups, chosen.mean(), rarity)
-    return round_gain_up(compute_luck(sample))
+    share = chosen.mean()
+    return compute_luck(Sample(scorer, features, outputs, targets[chosen], weights, groups, share, rarity, is_by_time))
 
 
-def compute_luck(sample: Sample) -> float:
+def compute_luck(sample: Sample) -> Luck:
     """Return the gain in score from the best shift and scale, followed by the luckiest noise."""
-    metric, score = sample.scorer.metric, sample.score(sample.outputs)
+    metric, original = sample.scorer.metric, sample.score(sample.outputs)
     sample = replace(sample, outputs=_recalibrate(sample))
     if metric.uses_top_class or metric.top_k:
         lucky = [_extrapolate(sample, FLIP_DRAWS, flip) for flip in _list_flips(sample)]
@@ -106,10 +134,31 @@ def compute_luck(sample: Sample) -> float:
     elif metric.statistic:
         lucky = [_simulate(sample, variations) for variations in _list_reorderings(sample)]
     else:
-        lucky = [_climb(partial(_score_luckiest, sample, shape, None)) for shape in _list_shapes(sample)]
-    if sample.groups is not None:
-        lucky.append(_score_luckiest_by_group(sample, np.unique(sample.groups.ravel(), return_inverse=True)[1]))
-    return max(sample.score(sample.outputs), *lucky) - score
+        even, *focused = (_climb(partial(_score_luckiest, sample, shape, None)) for shape in _list_shapes(sample))
+        lucky = [even, *(even + SIZE_ALLOWANCE * (score - even) for score in focused)]
+    lucky += [_score_luckiest_by_group(sample, groups) for groups in _list_groupings(sample)]
+    calibrated = sample.score(sample.outputs)
+    return Luck(calibrated - original, max(calibrated, *lucky) - calibrated)
+
+
+def compute_text_luck(public: Array, hidden: Array, *, vocabulary: int, unit: float, rarity: float) -> float:
+    """Return the gain from changing a language model's output biases, because the hidden text has other topics.
+
+    The tokens' frequencies in the public text stand in for the model, whose logits would take minutes to compute.
+    `unit` converts nats to the unit of the score.
+    """
+    logits = np.log(np.bincount(public.ravel(), minlength=vocabulary) + 1)
+    observed = np.bincount(hidden.ravel(), minlength=vocabulary) / hidden.size
+
+    def score(scale: float) -> float:
+        return float(scale * logits @ observed - np.logaddexp.reduce(scale * logits))
+
+    scaling = max(map(score, TEXT_SCALES)) - score(1)
+    expected = np.exp(logits - np.logaddexp.reduce(logits))
+    squared_surplus = np.square(observed - expected)
+    one_token = (squared_surplus / (observed + expected)).max()
+    all_tokens = rarity**2 / 2 * max(squared_surplus.sum(), 1 / hidden.size)
+    return unit * float(max(0, scaling) + max(one_token, all_tokens))
 
 
 def _choose_rows(targets: Array, width: int, *, has_classes: bool) -> Array:
@@ -150,17 +199,29 @@ def _find_unit(sample: Sample) -> Array:
 
 
 def _recalibrate(sample: Sample) -> Array:
-    """Return the outputs after the best shift of each column and the best scaling, which a few variations find."""
+    """Return the outputs after the best shift of each column and the best scaling, which a few variations find.
+
+    The steps halve, so that a large gain, as from the level of a later period, is found as precisely as a bot would.
+    """
     outputs, best, width = sample.outputs, sample.score(sample.outputs), sample.outputs.shape[1]
     unit = _find_unit(sample) if sample.scorer.metric.is_regression else 1
-    for direction in (*(unit * one for one in np.eye(width)[:MAX_COLUMNS]), (outputs - outputs.mean(axis=0)) / 4):
-        start = outputs
+    shifts = [unit * column for column in np.eye(min(width, MAX_COLUMNS), width)]
+    scaling = (outputs - outputs.mean(axis=0)) / 5  # the largest step must not make the outputs constant
+    for step, direction in product(reversed(STEPS), [*shifts, scaling]):
         for sign in (1, -1):
-            for step in STEPS:
-                if (found := sample.score(moved := start + sign * step * direction)) <= best:
-                    break
+            if (found := sample.score(moved := outputs + sign * step * direction)) > best:
                 outputs, best = moved, found
+                break
     return outputs
+
+
+def _list_groupings(sample: Sample) -> Iterator[Array]:
+    """Yield each row's group number, for each way in which a variation can move rows with similar errors together."""
+    if sample.groups is not None:
+        yield np.unique(sample.groups.ravel(), return_inverse=True)[1]
+    if sample.is_by_time:
+        rows = len(sample.outputs)
+        yield from (np.arange(rows) * periods // rows for periods in PERIODS)
 
 
 def _list_shapes(sample: Sample) -> Iterator[Array]:
@@ -174,12 +235,14 @@ def _list_shapes(sample: Sample) -> Iterator[Array]:
 def _predict_error_sizes(sample: Sample) -> Iterator[Array]:
     """Predict the size of each row's error from other rows, as an entrant can from the training rows.
 
-    Two models do this, because the estimate is much too low if one of them overlooks a few outliers.
+    Two models do this, because the estimate is much too low if one of them overlooks a few outliers. The outputs
+    themselves are a third guess, because the errors of prices and counts grow with them.
     """
     from sklearn.ensemble import ExtraTreesRegressor, HistGradientBoostingRegressor  # optional, and slow to import
     from sklearn.model_selection import cross_val_predict
     from threadpoolctl import threadpool_limits
 
+    yield sample.outputs.mean(axis=1)
     features = np.nan_to_num(np.hstack([sample.outputs, sample.inputs]))
     sizes = np.sqrt(sample.measure(sample.outputs).mean(axis=1))
     forest = ExtraTreesRegressor(20, min_samples_leaf=10, max_features=min(10, features.shape[1]), random_state=0)

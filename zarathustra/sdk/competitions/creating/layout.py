@@ -144,6 +144,7 @@ def _build_evaluator(
         positive_class=options.positive_class,
         weight=WEIGHT if options.weight else None,
         is_raw=is_unscaled(fitted),
+        has_prize=options.prize is not None,
     )
     labels = {TARGET: targets[0].size, **dict.fromkeys(training.extras, 1)}
     return describe_scoring(INPUT, {"labels": labels}, {"target": TARGET, **scoring})

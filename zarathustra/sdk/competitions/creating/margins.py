@@ -1,21 +1,34 @@
-"""Chooses a competition's margin, the smallest gain that wins, and explains what luck can win without one."""
+"""Chooses a competition's margin, the smallest gain that wins, and explains it."""
 
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
+from dataclasses import replace
 from decimal import Context
 from math import ceil
 from typing import Final
 
 from zarathustra.core.competition import MAX_MARGIN
-from zarathustra.core.formatting.amounts import Token
 from zarathustra.core.promotion import jackknife_lower_bound, mean_score
 from zarathustra.core.types import Micro
-from zarathustra.formats.measures import Measure
-from zarathustra.formats.metrics import get_metric
-from zarathustra.sdk.projects.prize_and_bond import GuaranteedPrize
+from zarathustra.drafting.options import Options
+from zarathustra.drafting.parts import Parts
+from zarathustra.files.arrays import decode_arrays
+from zarathustra.formats.measures import ONE, Measure
+from zarathustra.formats.metrics import Metric, get_metric
+from zarathustra.formats.preprocessing import TextPreprocessing
+from zarathustra.formats.spec import ProjectSpec
+from zarathustra.kinds.text.model import INPUT as TEXT
+from zarathustra.sdk.competitions.creating.flooding import (
+    VARIATIONS,
+    Luck,
+    compute_rarity,
+    compute_text_luck,
+    estimate_luck,
+)
 from zarathustra.starter_kit.prize import ANY_GAIN
 
-MAX_SHARE: Final = 0.01  # of the baseline's loss; a larger margin would stop honest entrants too
-MAX_SPREAD: Final = 1.5  # the estimate of luck is less than this many times the median luck
+MODULE_SHARE: Final = 0.01  # of the baseline's loss; a larger margin beside a proof would stop honest entrants too
+MARGINS_PER_FULL_GAIN: Final = 3  # at least, if nothing is guaranteed
+COPYING_INVITEES: Final = 5  # are assumed to enter variations of the baseline
 # Two good models err on mostly the same rows, so their difference has about this share of one score's standard error.
 PAIRED_ERROR: Final = 0.6
 UNPROVEN: Final = (
@@ -24,15 +37,48 @@ UNPROVEN: Final = (
 )
 
 
-def choose_margin(luck: Micro, baseline_loss: int, estimate_median: Callable[[], Micro]) -> Micro:
-    """Return the gain that a bot rarely reaches, `luck`, if that is a small enough margin.
+def count_variations(invited_entries: int) -> int:
+    """Return against how many variations of the baseline the margin must hold."""
+    return COPYING_INVITEES * invited_entries or VARIATIONS
 
-    Otherwise return the largest margin if it stops a bot at least half of the time, and else ANY_GAIN.
+
+def measure_luck(spec: ProjectSpec, parts: Parts, test_set: bytes, options: Options) -> Luck:
+    """Estimate what variations of the baseline can gain on the test set. Raises Invalid if it cannot be scored."""
+    rarity, text = compute_rarity(count_variations(options.invited_entries)), parts.preprocessing
+    if not isinstance(text, TextPreprocessing):
+        is_by_time = options.time is not None
+        return estimate_luck(spec, parts.baseline, test_set, base=parts.base, rarity=rarity, is_by_time=is_by_time)
+    public, hidden = (decode_arrays(file.content)[TEXT] for file in (parts.training, parts.test_set))
+    unit = spec.evaluator.goals[0].unit
+    drift = compute_text_luck(public, hidden, vocabulary=text.vocabulary, unit=unit, rarity=rarity)
+    # Frequencies do not show what scaling gains in context, which was up to 0.008 bits per byte for bigram models.
+    return Luck(calibration=max(drift, MAX_MARGIN / ONE), noise=0)
+
+
+def limit_guarantee(share: float, margin: Micro) -> float:
+    """Return the share of a prize that can be guaranteed. The contracts allow none beside a large margin.
+
+    Keeping the guarantee with a smaller margin would hand it to a bot.
     """
-    largest = Micro(min(ceil(MAX_SHARE * baseline_loss) - 1, MAX_MARGIN))
-    if luck <= largest:
-        return luck
-    return largest if luck < MAX_SPREAD * largest and estimate_median() <= largest else ANY_GAIN
+    return share if margin <= MAX_MARGIN else 0
+
+
+def widen_full_gain(share: float, margin: Micro, baseline_loss: int) -> float:
+    """Return the share of the baseline's loss whose removal wins the whole prize.
+
+    The estimate of a large margin rests on a few extreme rows, and a bot exceeds it more often. So a narrow win must
+    earn little.
+    """
+    if margin <= MAX_MARGIN:
+        return share
+    percent = ceil(100 * MARGINS_PER_FULL_GAIN * margin / max(1, baseline_loss))
+    return max(share, min(percent, 100) / 100)
+
+
+def predict_margin(luck: Luck, metric: Metric, *, growth: float) -> Micro:
+    """Return the margin for `growth` times as many hidden rows. It falls more slowly if only the top class counts."""
+    power = 2 / 3 if metric.uses_top_class or metric.top_k else 1
+    return replace(luck, noise=luck.noise / growth**power).margin
 
 
 def choose_module_margin(baseline_loss: int) -> Micro:
@@ -41,7 +87,7 @@ def choose_module_margin(baseline_loss: int) -> Micro:
     A proof alone is not enough: one noisy copy in a thousand passes it, and would earn the guaranteed part. But such a
     copy passes narrowly.
     """
-    return Micro(min(ceil(MAX_SHARE * baseline_loss), MAX_MARGIN))
+    return Micro(min(ceil(MODULE_SHARE * baseline_loss), MAX_MARGIN))
 
 
 def estimate_proof_margin(baseline: Sequence[Micro]) -> Micro:
@@ -62,32 +108,21 @@ def describe_entry_rules(measure: Measure, *, margin: Micro, invited_entries: in
     return rules
 
 
-def warn_about_bots(luck: Micro, prize: GuaranteedPrize, measure: Measure, token: Token, *, is_by_time: bool) -> str:
-    """Say what a bot would take from an open competition whose margin is below `luck`, and what helps."""
-    remedies = {
-        "hide more rows": not is_by_time,  # the level of the test period stays a single random number
-        "use `metric='log-loss'` (--metric log-loss)": get_metric(measure.metric).uses_top_class,
-        "limit entries with `invited=True` (--invited)": True,
-    }
-    margin = "No margin is set, because one this large would stop honest entrants too."
-    if prize.min_gain > ANY_GAIN:
-        margin = "The margin stops it more often than not, and a larger one would stop honest entrants too."
-    return (
-        f"On these {measure.test_rows:,} hidden rows, luck can decide. A bot that registers thousands of variations of "
-        f"the baseline can gain up to {measure.format_gain(luck)} in {measure.name} by chance. Unless somebody does "
-        f"better, it takes up to {prize.compute_reward(luck) / prize.amount:.0%} of your {token.format(prize.amount)}. "
-        f"{margin} To reduce the risk, {', or '.join(remedy for remedy, helps in remedies.items() if helps)}."
-    )
-
-
-def warn_about_copies(prize: GuaranteedPrize, token: Token) -> list[str]:
-    """Say what luck can still win in a competition by invitation without a margin."""
-    if not prize.guaranteed:
-        return []
-    return [
-        "No margin is set, because one that rules out luck would stop honest entrants too. Unless somebody does "
-        f"better, an invited entrant can win {token.format(prize.guaranteed)} with a lucky copy of the baseline."
-    ]
+def advise_on_margin(luck: Luck, measure: Measure, options: Options) -> str:
+    """Say how the host can lower the margin, and why it voids the guarantee if it does."""
+    metric, sentences = get_metric(measure.metric), []
+    if options.time or metric.is_language_model:
+        sentences.append("It covers the drift between the public and the hidden rows, so more rows may not lower it")
+    else:
+        lower = measure.format_gain(predict_margin(luck, metric, growth=2))
+        same_groups = " and groups" if options.group else ""
+        sentences.append(f"With twice as many hidden rows{same_groups}, it would be about {lower}")
+    if metric.uses_top_class:
+        sentences.append("`metric='log-loss'` (--metric log-loss) leaves less to luck")
+    if options.guaranteed and not limit_guarantee(options.guaranteed, luck.margin):
+        largest = measure.format_gain(MAX_MARGIN)
+        sentences.append(f"No part of the prize is guaranteed, because the contracts allow that only up to {largest}")
+    return ". ".join(sentences)
 
 
 def warn_about_lost_guarantee(margin: Micro, measure: Measure) -> str:

@@ -14,6 +14,7 @@ from tools.manual.navigation import build_navigation
 from tools.manual.pages import ManualError, Page
 from tools.manual.programs import HERE, NODE_PACKAGES, PYTHON_LOCK, bundle_script, run_zensical
 from tools.manual.search_index import build_index
+from tools.manual.tables import label_cells
 from tools.paths import ROOT
 
 # The files that the site takes unchanged, by their names in it.
@@ -51,6 +52,8 @@ def build_site(pages: Mapping[str, Page]) -> Iterator[Path]:
             run_zensical(project)
         except ManualError as error:
             raise ManualError(COLOUR_CODE.sub("", str(error))) from error
+        for path in (project / "site").rglob("*.html"):
+            path.write_text(label_cells(path.read_text(encoding="utf-8")), encoding="utf-8")
         _add_assets(project / "site", pages)
         yield project / "site"
 

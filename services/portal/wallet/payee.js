@@ -1,6 +1,6 @@
 // The wallet for a prize: shows and checks it, and confirms a change, as zarathustra/chain/wallets.py and
 // zarathustra/sdk/competitions/entrant/payee.py do.
-import { encodeFunctionData, erc20Abi, getAddress, zeroAddress, zeroHash } from "viem";
+import { encodeFunctionData, erc20Abi, getAddress, isAddress, zeroAddress, zeroHash } from "viem";
 
 import { haveAllResponded } from "./candidates.js";
 import { explain, shorten } from "./chain.js";
@@ -35,7 +35,8 @@ async function validateReceiver({ client }, { market, token }, payee) {
 // Unless the list `isComplete`, a relayer that did not respond may have another one.
 export async function fetchWalletsInForce(wallet, relayers, { id, market }) {
   const [onChain, sequence] = market.hasPayerClaims ? await market.holdout.read("payeeOf", id, wallet.account) : [];
-  const reported = [...(sequence ? [onChain] : []), ...relayers.flatMap(({ status }) => status?.payee ?? [])];
+  const atRelayers = relayers.map(({ status }) => String(status?.payee).toLowerCase()).filter((one) => isAddress(one));
+  const reported = [...(sequence ? [onChain] : []), ...atRelayers];
   return { wallets: [...new Set(reported.map((one) => getAddress(one)))], isComplete: haveAllResponded(relayers) };
 }
 

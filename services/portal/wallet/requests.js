@@ -44,7 +44,7 @@ async function fetchOnce(url, { signal, ...options }) {
   const { status } = response;
   const { message, detail = `status ${status}`, reason, code = "" } = await response.json().catch(() => ({}));
   const [why, isAboutInput] = [String(message || detail), INPUT_REASONS.includes(reason)];
-  const text = isAboutInput ? `${why[0].toUpperCase()}${why.slice(1).replace(/\.$/, "")}.` : `${host} refused the request: ${why}`;
+  const text = isAboutInput ? `${why.charAt(0).toUpperCase()}${why.slice(1).replace(/\.$/, "")}.` : `${host} refused the request: ${why}`;
   throw Object.assign(new Error(text), { reason, code, status, isAboutInput });
 }
 

@@ -25,6 +25,7 @@ from tests.kit.relayer import (
 from tests.kit.store.stores import serve_store
 from tests.kit.waiting import until
 from zarathustra.core.types import Address, Micro
+from zarathustra.runtime.lifecycle import now_ms
 from zarathustra.sdk.network.client import open_client
 from zarathustra.sdk.network.config import NetworkFile
 from zarathustra.sdk.submissions.tickets import load_ticket
@@ -129,6 +130,10 @@ async def test_entrant_who_leaves_its_model_with_the_relayer_is_paid_without_com
     await entrant.finish("Register for free", result="the relayer has it")
     (stored,) = scene.relayer.list_stored_models()
     assert BEST[-32:] not in stored
+    await (await scene.relayer.sign_in(KEY)).set_payee(scene.contest.project_id, ELSEWHERE, now_ms())
+    await entrant.submit(BEST)
+    await entrant.is_told(f"A prize goes to 0x{ELSEWHERE.hex()} now")
+    await entrant.finish("Change the wallet", result="the relayer has it")
     await release_with_real_check(scene.contest)
     await let_the_relayer_win(scene.contest)
 

@@ -150,6 +150,9 @@ async def test_form_shows_the_wallet_that_another_browser_has_named_and_keeps_it
 
         await tab.reload()
         await visitor.inspect(f"A prize for any of your entries goes to {wallet}")
+        await tab.evaluate(
+            "upload.dataset.paysAccount = 'yes'"
+        )  # as on a private network, where the default is the account
         result = await scene.submit(write(1_000))
         assert f"goes to {wallet}" in result
         assert f"Your best that counts: {score} " in result

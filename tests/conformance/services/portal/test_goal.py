@@ -100,11 +100,12 @@ async def test_pages_api_and_spreadsheet_use_the_owners_unit(tmp_path):
             assert [text for text in texts if text not in page] == [], path
             assert "confidence" not in page, path
         project = json.loads(await read(site, "/v1/projects/1"))
-        best = next(csv.DictReader((await read(site, "/v1/projects/1/leaderboard.csv")).splitlines()))
+        first, second, *_ = csv.DictReader((await read(site, "/v1/projects/1/leaderboard.csv")).splitlines())
         heights = re.findall(r'class="best" cx="[\d.]+" cy="([\d.]+)"', await read(site, "/projects/1"))[:5]
 
     assert (project["champion_score"], project["measure"]["goal"]) == (score(0.05), 0.001)
-    assert (project["champion_value"], float(best["score"])) == pytest.approx((0.05, 0.04))
+    values = project["champion_value"], float(first["score"]), float(second["score"])
+    assert values == pytest.approx((0.05, 0.05, 0.04))  # a miss has not beaten the champion
     drops = [float(after) - float(before) for before, after in pairwise(heights)]
     assert drops[0] > 10
     assert drops == pytest.approx([drops[0]] * 4, abs=0.2)

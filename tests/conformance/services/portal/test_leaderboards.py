@@ -141,8 +141,8 @@ async def test_public_leaderboard_is_ranked_again_and_shows_only_signed_names(sc
         page = await read(site, PAGE, "Ada", "This leaderboard does not decide the result", "RMSE", "files</small>")
         first, second = sorted((ADA, CY))
         names = {ADA: "Ada", CY: "Cy"}
-        tied = [f"2 {names[one]} 0.400 3 1" for one in (first, second)]
-        rest = ["Baseline on the same rows 0.520 – –", "4 0.600 3 1", "– 0 1"]
+        tied = [f"2 {names[one]} 0.40 3 1" for one in (first, second)]
+        rest = ["Baseline on the same rows 0.52 – –", "4 0.60 3 1", "– – 1"]
         assert list_rows(page) == ["1 Bo 0.300 3 1", *tied, *rest]
         assert list_rows(await read(site, f"{PAGE}?after=3")) == rest
         assert list_rows(await read(site, f"{PAGE}?limit=3")) == ["1 Bo 0.300 3 1", *tied]

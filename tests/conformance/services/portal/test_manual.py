@@ -104,5 +104,12 @@ async def test_browser_searches_and_draws_diagrams_without_another_server(client
         commands = await tab.inner_text("article")
         assert f"pip install {website.rstrip('/')}{WHEEL_PATH}\n" in commands
         assert "example.org" not in commands
+
+        await tab.set_viewport_size({"width": 390, "height": 900})
+        await tab.goto(f"{website}docs/guides/contribute.html#outcomes")
+        await tab.screenshot(path=tmp_path / "outcomes.png")
+        cell = tab.locator('td[data-label="meaning"]', has_text="the proven gain is too small")
+        assert 300 < (await cell.bounding_box())["width"] < 390
+        assert await tab.evaluate("document.documentElement.scrollWidth") <= 390
         assert await list_errors(tab) == []
     assert [url for url in requested if not url.startswith(website)] == []

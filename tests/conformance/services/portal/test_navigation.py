@@ -102,9 +102,12 @@ async def test_visitor_finds_projects_and_accounts_and_reads_a_verdict_on_a_phon
     assert "Zarathustra 0.3" not in await tab.inner_text("main")
     assert await tab.locator(".verdict.narrow text").evaluate_all(CUT_LABELS) == []
     await tab.screenshot(path=tmp_path / "verdict.png", full_page=True)
-    for page in ("rules", "enter"):
-        await tab.goto(f"{scene.site.url}/projects/1/{page}")
-        await tab.screenshot(path=tmp_path / f"{page}.png", full_page=True)
+
+    await tab.goto(f"{scene.site.url}/projects/1/brief")
+    outcomes = tab.locator("table", has_text="NOT_IMPROVED")
+    await outcomes.screenshot(path=tmp_path / "outcomes.png")
+    cell = await outcomes.get_by_role("cell", name="clearly worse").bounding_box()
+    assert 300 < cell["width"] < 390
 
 
 async def test_trailing_slash_never_leads_to_another_host(tmp_path: Path) -> None:

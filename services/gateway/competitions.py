@@ -1,5 +1,6 @@
-"""Competition lookups for the upload service: the sealed test set, and the model that is to be verified next."""
+"""Chain lookups for the upload service: a competition's test set, and the models whose upload is due."""
 
+import asyncio
 from collections.abc import Mapping
 
 from zarathustra.chain.calls import fetch_head
@@ -15,7 +16,7 @@ from zarathustra.core.keccak import keccak
 from zarathustra.core.project import Project, ProjectStatus
 from zarathustra.core.project_history import KEPT_BLOCKS
 from zarathustra.core.reasons import Reason
-from zarathustra.core.types import ZERO32, Address, Cid, ProjectId
+from zarathustra.core.types import ZERO32, Address, Cid, ProjectId, SubmissionIndex
 from zarathustra.formats.evaluators.holdout import find_test_set_cid, find_test_set_limit
 from zarathustra.formats.limits import MAX_EVALUATOR_BYTES
 from zarathustra.store.cid import canonical_cid, parse_cid
@@ -72,43 +73,51 @@ class Competitions:
         kept_blocks = await self._market.scale_blocks(KEPT_BLOCKS)
         return format_pin_name(self._deployment.chain_id, project.open_until + kept_blocks)
 
-    async def find_model_in_turn(self, project_id: ProjectId, query: Mapping[str, str]) -> Cid | None:
-        """Return the CID of the model that operators evaluate next, if the request comes from its author.
+    async def find_sealed_market(self, project_id: ProjectId) -> Address | None:
+        """Return the market that the header of a sealed model must name, or None if the project takes none."""
+        is_sealed = await self._market.fetch_is_sealed(project_id)
+        return self._deployment.get_market(project_id).address if is_sealed else None
+
+    async def find_due_model(self, project_id: ProjectId, query: Mapping[str, str]) -> Cid | None:
+        """Return the CID of a model whose upload is due, if the request comes from its author.
 
         The query parameters `cid` and `salt` prove authorship: they must open the commitment of the best claim, or of
-        the first submission in a continuous project's queue. Returns None for any other request.
+        a submission in a continuous project's queue that can be revealed. Returns None for any other request.
         """
         try:
             cid, salt = Cid(query["cid"]), bytes.fromhex(query["salt"].removeprefix("0x"))
             model = canonical_cid(cid)
         except (KeyError, ValueError, Invalid):
             return None
-        if len(salt) != 32 or (turn := await self._find_turn(project_id)) is None:
+        if len(salt) != 32:
             return None
-        author, committed = turn
         place = self._deployment.chain_id, self._deployment.get_market(project_id).address, project_id
-        # The reveal replaces a submission's commitment with the hash of its CID.
-        return model if committed in (commitment(*place, author, cid, salt), keccak(model.encode())) else None
+        for author, committed in await self._list_due_commitments(project_id):
+            # The reveal replaces a submission's commitment with the hash of its CID.
+            if committed in (commitment(*place, author, cid, salt), keccak(model.encode())):
+                return model
+        return None
 
     async def _fetch_evaluator(self, project: Project) -> bytes:
         return await self._artefacts.fetch(project.params.evaluator_cid, max_bytes=MAX_EVALUATOR_BYTES)
 
-    async def _find_turn(self, project_id: ProjectId) -> tuple[Address, bytes] | None:
-        """Return the author and the commitment whose turn it is."""
+    async def _list_due_commitments(self, project_id: ProjectId) -> list[tuple[Address, bytes]]:
+        """Return the commitments whose models can be revealed now, each with its author."""
         if not await self.fetch_is_competition(project_id):
-            return await self._find_first_in_queue(project_id)
+            return await self._list_due_in_queue(project_id)
         competition = await self._holdout.fetch_competition(project_id)
         if competition.phase not in (Phase.TURN, Phase.VERIFICATION):
-            return None
+            return []
         claim = await self._holdout.fetch_claim(project_id, competition.best)
-        return claim.author, claim.commitment
+        return [(claim.author, claim.commitment)]
 
-    async def _find_first_in_queue(self, project_id: ProjectId) -> tuple[Address, bytes] | None:
+    async def _list_due_in_queue(self, project_id: ProjectId) -> list[tuple[Address, bytes]]:
         project = await self._market.fetch_stored_project(project_id)
-        if project.head >= project.submission_count:
-            return None
+        due = [SubmissionIndex(index) for index in range(project.head, project.submission_count)]
+        if len(due) > 1 and not await self._market.fetch_is_sealed(project_id):
+            due = due[:1]  # only a sealed model is offered before its turn
         try:
-            first = await self._market.fetch_stored_submission(project_id, project.head)
+            pending = await asyncio.gather(*(self._market.fetch_stored_submission(project_id, index) for index in due))
         except Missing as error:  # another of the provider's nodes responded; clients retry after this reason
             raise Invalid(Reason.WRONG_PHASE, "the gateway's RPC node does not have the commit yet") from error
-        return first.contributor, first.content
+        return [(submission.contributor, submission.content) for submission in pending]

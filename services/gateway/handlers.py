@@ -2,14 +2,15 @@
 
     GET  /v1/formats                          200 {"formats": […]}, the file formats that this release can read
     GET  /v1/projects/{project}?bytes={n}     200 {"max_bytes": …} if a file of that size would be accepted now
-    POST /v1/projects/{project}/submissions   201 {"cid": "…"}; the body is the safetensors file
+    POST /v1/projects/{project}/submissions   201 {"cid": "…"}; the body is a plain or sealed model
     POST /v1/projects/{project}/test-set      201 {"cid": "…"}; the body is a competition's test set
     POST /v1/projects/{project}/metadata      201 {"cid": "…"}; the body is a new metadata file
 
-Each POST route also takes its file block by block (see `zarathustra.runtime.uploads`). The contributor whose turn it is
+Each POST route also takes its file block by block (see `zarathustra.runtime.uploads`). A contributor who can reveal
 may add `?cid=…&salt=0x…`. If the two open its commitment, it is exempt from the limits that other people can exhaust.
 
-Complete files are validated in the same way as operators do. Rejected files are not kept.
+Complete files are validated in the same way as operators do, except sealed models: the gateway has no key, so it checks
+only their size and header. Rejected files are not kept.
 """
 
 import asyncio
@@ -33,6 +34,7 @@ from zarathustra.formats.metadata import parse_metadata
 from zarathustra.formats.model_file import validate_submission
 from zarathustra.formats.open_architecture import AnyArchitecture, parse_any_architecture
 from zarathustra.formats.parameters import compute_max_parameters_bytes
+from zarathustra.formats.sealed_model import MAX_OVERHEAD_BYTES, is_sealed, read_header
 from zarathustra.formats.versions import KNOWN_FORMATS
 from zarathustra.gateways.uploads import FORMATS_PATH
 from zarathustra.runtime.denylist import DenylistFile
@@ -81,22 +83,50 @@ class Quotas:
 class Caller:
     """The client and project of an upload request.
 
-    `model_in_turn` is the CID of the model that operators evaluate next. It is set only if the client has
-    proved that it is that model's author.
+    `due_model` is the CID of a committed model that can be revealed now. It is set only if the client has proved that
+    it is that model's author.
     """
 
     client: str
     project_id: ProjectId
     project: Project
-    model_in_turn: Cid | None
+    due_model: Cid | None
+
+
+@dataclass(frozen=True)
+class ModelRules:
+    """The models that a project takes. `sealed_market` is its market if they may be sealed, and otherwise None."""
+
+    project_id: ProjectId
+    architecture: AnyArchitecture
+    sealed_market: Address | None
+
+    @property
+    def max_bytes(self) -> int:
+        overhead = MAX_OVERHEAD_BYTES if self.sealed_market else 0
+        return compute_max_parameters_bytes(self.architecture) + overhead
+
+    def validate(self, content: bytes) -> None:
+        """Raise Invalid unless a file is a valid plain model, or has the header of a model sealed for this project."""
+        if not is_sealed(content):
+            validate_length(len(content), compute_max_parameters_bytes(self.architecture))
+            validate_submission(self.architecture, content)
+            return
+        seller = read_header(content).seller
+        if (seller.market, seller.project_id) != (self.sealed_market, self.project_id):
+            raise Invalid(Reason.BAD_SEAL, "the model is sealed for another project, or this one takes no sealed models")
 
 
 @dataclass(frozen=True)
 class OwnStore:
-    """An operator's store: a reader of its blocks, a callback for each uploaded file, and its denylist."""
+    """An operator's store: a reader of its blocks, a callback for each uploaded file, and its denylist.
+
+    `validate_queued` raises Retry(STORE_FULL) unless a model of that size could be kept until its turn.
+    """
 
     find_block: FindBlock
     on_stored: Callable[[BlockId], Awaitable[None]]
+    validate_queued: Callable[[int], Awaitable[None]]
     denylist: DenylistFile = field(default_factory=DenylistFile)
 
 
@@ -147,13 +177,16 @@ class UploadHandlers:
         """Tell a client, before it pays a bond, whether an upload would be accepted and what the size limit is."""
         caller = await self._admit(request)
         await self._refuse_newcomer_if_listed(caller)
-        max_bytes = compute_max_parameters_bytes(await self._fetch_architecture(caller.project))
-        length = validate_length(parse_length(request), max_bytes)
-        if caller.model_in_turn is None:
+        rules = await self._fetch_rules(caller)
+        length = validate_length(parse_length(request), rules.max_bytes)
+        if caller.due_model is None:
             self._quotas.address_bytes.validate(caller.client, length)
             self._quotas.project_bytes.validate(str(caller.project_id), length)
+            has_queue = caller.project.head < caller.project.submission_count
+            if self._store is not None and rules.sealed_market and has_queue:
+                await self._store.validate_queued(length)
         await self._writer.validate_room(length)
-        return web.json_response({"max_bytes": max_bytes})
+        return web.json_response({"max_bytes": rules.max_bytes})
 
     async def on_submission(self, request: web.Request) -> web.Response:
         """Validate and store an uploaded model.
@@ -162,7 +195,7 @@ class UploadHandlers:
         competition's best claim is pinned at once, because its author's bond depends on it.
         """
         caller = await self._admit(request, has_deadline="salt" in request.query)
-        competitions, claimed = self._competitions, caller.model_in_turn
+        competitions, claimed = self._competitions, caller.due_model
         is_competition = competitions is not None and await competitions.fetch_is_competition(caller.project_id)
         is_secret = is_competition and self._store is not None  # an operator may be a rival
         if is_secret and claimed is None:
@@ -186,7 +219,7 @@ class UploadHandlers:
         if file.manifest:
             await self._competitions.validate_test_set(caller.project, competition, file.manifest.root.cid)
         # Anybody can download a released test set, and upload it again.
-        is_due = competition.phase in (Phase.AWAITING_TEST_SET, Phase.CHECKING) or caller.model_in_turn is not None
+        is_due = competition.phase in (Phase.AWAITING_TEST_SET, Phase.CHECKING) or caller.due_model is not None
         async with self.receiver.receive(file, _choose_priority(file, is_due=is_due)) as content:
             cid = await identify(file, content)
             await self._competitions.validate_test_set(caller.project, competition, cid)
@@ -229,29 +262,30 @@ class UploadHandlers:
             raise Invalid(Reason.NOT_FOUND, "there is no such project", project_id=project_id) from error
         if self._owners and project.owner not in self._owners:
             raise Invalid(Reason.NOT_FOUND, "this upload service does not serve the project", project_id=project_id)
-        model = await self._competitions.find_model_in_turn(project_id, request.query) if self._competitions else None
+        model = await self._competitions.find_due_model(project_id, request.query) if self._competitions else None
         return Caller(client, project_id, project, model)
 
-    async def _fetch_architecture(self, project: Project) -> AnyArchitecture:
-        raw = await self._artefacts.fetch(project.params.architecture_cid, max_bytes=MAX_ARCHITECTURE_BYTES)
-        return parse_any_architecture(raw)
+    async def _fetch_rules(self, caller: Caller) -> ModelRules:
+        raw = await self._artefacts.fetch(caller.project.params.architecture_cid, max_bytes=MAX_ARCHITECTURE_BYTES)
+        market = await self._competitions.find_sealed_market(caller.project_id) if self._competitions else None
+        return ModelRules(caller.project_id, parse_any_architecture(raw), market)
 
     async def _store_model(self, request: web.Request, caller: Caller, *, is_secret: bool) -> Cid:
-        architecture = await self._fetch_architecture(caller.project)
-        file = await read_file(request, compute_max_parameters_bytes(architecture), name=PARAMETERS)
+        rules = await self._fetch_rules(caller)
+        file = await read_file(request, rules.max_bytes, name=PARAMETERS)
 
         def admit(cid: Cid, charge: Callable[[str, int], None]) -> None:
-            if cid != caller.model_in_turn:
+            if cid != caller.due_model:
                 if is_secret:
                     raise Invalid(Reason.CID_MISMATCH, "the file is not the entry whose turn it is")
                 charge(str(caller.project_id), file.size)
 
-        quota, is_due = self._quotas.project_bytes, caller.model_in_turn is not None
+        quota, is_due = self._quotas.project_bytes, caller.due_model is not None
         if file.manifest:
             admit(file.manifest.root.cid, quota.validate)
-            is_due = file.manifest.root.cid == caller.model_in_turn
+            is_due = file.manifest.root.cid == caller.due_model
         async with self.receiver.receive(file, _choose_priority(file, is_due=is_due)) as content:
-            await asyncio.to_thread(validate_submission, architecture, content)
+            await asyncio.to_thread(rules.validate, content)
             admit(await identify(file, content), quota.take)
             return await self._writer.add(content, is_pinned=False)
 

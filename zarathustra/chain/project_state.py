@@ -1,6 +1,6 @@
 """Reads the part of the contracts' storage that decides which of a project's files are needed. It uses no logs."""
 
-from typing import Any
+from typing import Any, Final
 
 from zarathustra.chain.calls import ViewCall, fetch_views
 from zarathustra.chain.nodes.rpc import Rpc
@@ -13,6 +13,8 @@ from zarathustra.core.project_history import BASELINE, ProjectState
 from zarathustra.core.reasons import Reason
 from zarathustra.core.reorgs import Header
 from zarathustra.core.types import BlockNumber, ProjectId, SubmissionIndex
+
+_AWAITING_VERDICT: Final = (SubmissionStatus.REVEALED, SubmissionStatus.EVALUATING)
 
 
 class StateReader:
@@ -78,13 +80,14 @@ class StateReader:
 
     async def _fetch_revealed(self, project_id: ProjectId, project: StoredProject) -> dict[SubmissionIndex, bytes]:
         pending = range(project.head, project.submission_count)
-        if self._deployment.get_release(project_id).reveals_in_turn:
+        release = self._deployment.get_release(project_id)
+        if release.reveals_in_turn and not release.seals_models:  # an offer comes at any place in the queue
             pending = pending[:1]
         hashes = {}
         for index in {project.champion_index, *map(SubmissionIndex, pending)} - {BASELINE}:
             view = ViewCall(self._deployment.get_market(project_id), "getSubmission", (project_id, index))
             submission = view.parse_struct(await self._fetch(view), StoredSubmission)
-            if submission.status is not SubmissionStatus.COMMITTED:
+            if index == project.champion_index or submission.status in _AWAITING_VERDICT:
                 hashes[index] = submission.content
         return hashes
 

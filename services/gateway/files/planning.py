@@ -19,6 +19,7 @@ class Applicant:
         fee: Its evaluation fee, as a multiple of the minimum fee.
         admitted: The files with which a competition was admitted. They are never evicted before its end.
         overdraft: The bytes by which it may exceed the active budget, because this gateway accepted its upload.
+        queue_overdraft: The same for its pending models, whose contributors may have left after their offers.
     """
 
     project_id: ProjectId
@@ -26,6 +27,7 @@ class Applicant:
     fee: float
     admitted: Collection[BlockId] = ()
     overdraft: int = 0
+    queue_overdraft: int = 0
 
 
 @dataclass(frozen=True)
@@ -39,6 +41,7 @@ class Layout:
         urgent: The files that open tasks need, with the projects of those tasks.
         finished: The files that only finished projects name. No deadline depends on them.
         promised: The bytes of the active budget that admitted competitions hold or reserve.
+        needed: The bytes of the active budget that those, other unfinished projects and pending models take.
     """
 
     kept: Mapping[BlockId, ProjectId] = field(default_factory=dict)
@@ -47,6 +50,7 @@ class Layout:
     urgent: Mapping[BlockId, Sequence[ProjectId]] = field(default_factory=dict)
     finished: Collection[BlockId] = ()
     promised: int = 0
+    needed: int = 0
     used: Mapping[Tier, int] = field(default_factory=lambda: dict.fromkeys(Tier, 0))
     projects: Mapping[Tier, int] = field(default_factory=lambda: dict.fromkeys(Tier, 0))
 
@@ -56,11 +60,14 @@ def plan_layout(applicants: Sequence[Applicant], head: BlockNumber, budgets: Map
     plan = plan_storage([bundle for applicant in applicants for bundle in _list_bundles(applicant, head)], budgets)
     kept, admitted = dict[BlockId, ProjectId](), defaultdict[ProjectId, set[BlockId]](set)
     projects: dict[Tier, set[ProjectId]] = {tier: set() for tier in Tier}
-    promised = 0
+    promised = needed = 0
     for bundle, tier in plan.kept.items():
+        added = bundle.reserved + sum(size for root, size in bundle.sizes.items() if root not in kept)
+        if tier is Tier.ACTIVE and bundle.priority <= Priority.NEEDED:
+            needed += added
         if tier is Tier.ACTIVE and bundle.priority <= Priority.COMPETITION:
             admitted[bundle.project_id].update(root for root, size in bundle.sizes.items() if size)
-            promised += bundle.reserved + sum(size for root, size in bundle.sizes.items() if root not in kept)
+            promised += added
         for root in bundle.sizes:
             kept.setdefault(root, bundle.project_id)
         projects[tier].add(bundle.project_id)
@@ -69,7 +76,7 @@ def plan_layout(applicants: Sequence[Applicant], head: BlockNumber, budgets: Map
     active = {one.project_id for one in applicants if Tier.ACTIVE in one.manifest.history.list_tiers(head)}
     finished = {root for root, ids in named.items() if active.isdisjoint(ids)}
     counts = {tier: len(ids) for tier, ids in projects.items()}
-    return Layout(kept, dict(admitted), named, urgent, finished, promised, plan.used, counts)
+    return Layout(kept, dict(admitted), named, urgent, finished, promised, needed, plan.used, counts)
 
 
 def _list_bundles(applicant: Applicant, head: BlockNumber) -> Iterator[Bundle[BlockId]]:
@@ -98,7 +105,7 @@ def _list_bundles(applicant: Applicant, head: BlockNumber) -> Iterator[Bundle[Bl
                 sizes, priority=Priority.NEEDED if Tier.ACTIVE in tiers or history.has_winner else Priority.OPTIONAL
             )
         for index in filter(None, pending):
-            yield single(manifest.get_sizes(manifest.models[index]))
+            yield single(manifest.get_sizes(manifest.models[index]), overdraft=applicant.queue_overdraft)
     fallbacks = history.earlier_champions if Tier.ACTIVE in tiers else []
     for age, index in enumerate(fallbacks, start=1):
         # Older ones count less, so that one project's long history cannot displace the latest champions of others.
@@ -109,11 +116,12 @@ def _list_bundles(applicant: Applicant, head: BlockNumber) -> Iterator[Bundle[Bl
 
 
 def _list_task_files(manifest: Manifest, head: BlockNumber) -> Collection[BlockId]:
+    """Return the files of a project's open task. Offers behind it have none, so its deadline must not affect them."""
     history = manifest.history
     pending = history.list_pending(head)
     if not pending:
         return ()
-    return {*manifest.owners, *manifest.test_set, *manifest.list_files([*pending, *history.archived])}
+    return {*manifest.owners, *manifest.test_set, *manifest.list_files([min(pending), *history.archived])}
 
 
 def _index(files: Iterable[tuple[ProjectId, Collection[BlockId]]]) -> dict[BlockId, list[ProjectId]]:

@@ -149,6 +149,12 @@ class Replicator:
         if self.layout.promised + max_test_set_bytes + size > self.site.budgets[Tier.ACTIVE]:
             raise Retry(Reason.STORE_FULL, "the gateway has no room for another competition of this size")
 
+    async def validate_queued(self, size: int) -> None:
+        """Raise Retry(STORE_FULL) unless a model could be kept until its turn. Its contributor will have left."""
+        if self.layout.needed + size > self.site.budgets[Tier.ACTIVE] + self.site.unpaid.budget:
+            raise Retry(Reason.STORE_FULL, "the gateway has no room for another queued model of this size")
+        await self.site.validate_room(size)
+
     def _note_change(self, root: BlockId) -> None:
         self._stale.update(self.layout.named.get(root, ()))
         self._woken.set()
@@ -248,6 +254,7 @@ class Replicator:
                 site.catalog.weigh_fee(manifest.history),
                 admitted.get(project_id, ()),
                 overdraft=0 if promised.isdisjoint(manifest.owners) else site.unpaid.budget,
+                queue_overdraft=site.unpaid.budget,
             )
             for project_id, manifest in self._manifests.items()
         ]

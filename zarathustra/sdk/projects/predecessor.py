@@ -113,15 +113,23 @@ class PredecessorCheck:
         recorded = self._read_record(project_id)
         if recorded == champion:
             return champion
-        baseline = compute_cid(self.artefacts.parameters)
-        if baseline == await fetch_model_cid(self.reader, project_id, champion):
+        if await self._is_baseline(project_id, champion):
             return champion
         if recorded is not None:
             return recorded
         for index in (BASELINE_INDEX, *await self.reader.market.fetch_winners(project_id)):
-            if baseline == await fetch_model_cid(self.reader, project_id, index):
+            if await self._is_baseline(project_id, index):
                 return index
         return None
+
+    async def _is_baseline(self, project_id: ProjectId, index: SubmissionIndex) -> bool:
+        """Return whether a submission's model is this project's baseline. One that nobody can read is not."""
+        try:
+            return await fetch_model_cid(self.reader, project_id, index) == compute_cid(self.artefacts.parameters)
+        except Retry as error:
+            if error.reason not in (Reason.NO_KEY, Reason.UNAVAILABLE):
+                raise
+            return False
 
     def _read_record(self, project_id: ProjectId) -> int | None:
         with suppress(OSError, ValueError, TypeError, KeyError):

@@ -25,4 +25,4 @@ async def test_upload_is_refused_with_the_reason_that_clients_retry(monkeypatch:
     monkeypatch.setattr(MarketReader, "fetch_stored_submission", AsyncMock(side_effect=unknown))
     competitions = Competitions(ContractNode().rpc, DEPLOYMENT, MemoryStore())
     with pytest.raises(Invalid, match="wrong_phase"):
-        await competitions.find_model_in_turn(ProjectId(1), {"cid": compute_cid(b"model"), "salt": "00" * 32})
+        await competitions.find_due_model(ProjectId(1), {"cid": compute_cid(b"model"), "salt": "00" * 32})

@@ -114,7 +114,9 @@ class ModelRules:
             return
         seller = read_header(content).seller
         if (seller.market, seller.project_id) != (self.sealed_market, self.project_id):
-            raise Invalid(Reason.BAD_SEAL, "the model is sealed for another project, or this one takes no sealed models")
+            raise Invalid(
+                Reason.BAD_SEAL, "the model is sealed for another project, or this one takes no sealed models"
+            )
 
 
 @dataclass(frozen=True)

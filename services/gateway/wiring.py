@@ -83,7 +83,10 @@ async def run_gateway(settings: Settings, runtime: Runtime, clients: Clients) ->
             competitions=Competitions(rpc, deployment, own),
             owners=settings.owners,
             store=OwnStore(
-                replicator.site.inventory.store.find_block, replicator.note_stored, replicator.validate_queued, replicator.site.denylist
+                replicator.site.inventory.store.find_block,
+                replicator.note_stored,
+                replicator.validate_queued,
+                replicator.site.denylist,
             ),
         )
         projects = FileUploads(replicator, uploads.receiver, writer, quotas)

@@ -185,19 +185,26 @@ zarathustra submission submit {project_id} project-{project_id}/{model} --wait 3
 ```
 
 If this is interrupted, or exits with status 3 or 4, run `zarathustra submission resume --wait 3600`. It continues
-where it stopped and never pays twice. Do that soon: a model that is not revealed in time loses its bond.
+where it stopped and never pays twice. Do that soon: a model that is not revealed in time {lateness}.
 
 | outcome | your bond of {bond} |
 | --- | --- |
 | IMPROVED | comes back, and you get the reward |
 | NOT_IMPROVED: a near miss | {near_miss} |
-| WORSE: clearly worse than the champion, by more than {worse_tolerance} | is lost \\* |
-| INVALID: it could not be scored | is lost |
+| WORSE: clearly worse than the champion, by more than {worse_tolerance} | {worse} |
+| INVALID: it could not be scored | {invalid} |
 | any other | `zarathustra submission show {project_id} NUMBER` says why, and what to do |
 
-\\* If the champion changed after you committed, WORSE costs only the fee of {fee}.
+{note}
 
 ## 6. Withdraw"""
+
+SEALED_RULES: Final = """\
+Your model is encrypted. Only operators can read it until it has won, and a miss stays secret."""
+
+PRICE_NOTE: Final = """\
+`submit` asks for at least half of the dry run's reward, or for `--min-reward`. A win that would earn less is
+NOT_IMPROVED, which costs the fee and keeps your model secret."""
 
 COMPETITION_RULES: Final = """\
 This is a competition with at most one winner. You register a hash of your entry before the deadline, and pay only
@@ -289,6 +296,7 @@ class Brief:
     dispute_blocks: int
     portal_url: str = ""  # serves the network file; empty if there is no portal
     is_gated: bool = False  # whether a gate supplies the test data
+    is_sealed: bool = False  # whether submissions are encrypted
     deadline: int = 0  # of a competition, in Unix seconds
     periods: Periods | None = None  # of a competition, if they are known
     has_winner: bool = False  # until then, a competition's on-chain score is the baseline's on training rows
@@ -350,12 +358,13 @@ def write_brief(brief: Brief) -> bytes:
     """Render `brief.md`, the Markdown page that explains a project's rules and how to submit a model."""
     won = "prize" if brief.is_competition else "reward"
     period = format_blocks(brief.dispute_blocks, brief.block_seconds)
+    start = "the publication of the winner's key" if brief.is_sealed else "the verdict"
     paid = (
-        f"The {won} is credited {period} after the verdict, which anyone may dispute until "
+        f"The {won} is credited {period} after {start}, and anyone may dispute the win until "
         "then.\nIf you withdraw earlier, you get only the bond: run the command again later."
     )
     if brief.dispute_blocks == 0:
-        paid = f"The {won} is credited with the verdict, because this project has no dispute period."
+        paid = f"The {won} is credited with {start}."
     is_table = brief.ceilings is not None and brief.is_competition  # nearly always; another script names its needs
     needs_torch = brief.ceilings is not None or brief.has_own_module
     extra = "train" if is_table and not brief.guide else "torch" if needs_torch else "evaluation"
@@ -374,7 +383,7 @@ def write_brief(brief: Brief) -> bytes:
         system="" if brief.is_competition else ", and Linux to sandbox an owner's code",
         **_write_install("" if brief.predictions else extra, brief),
         packages=f" {brief.guide.package}" if brief.guide else "",
-        after=paid if brief.dispute_blocks else f"The {won} is credited with the verdict.",
+        after=paid,
         **(_write_competition(brief) if brief.is_competition else _write_submission(brief)),
     )
     return page.encode()
@@ -498,9 +507,8 @@ def _write_submission(brief: Brief) -> dict[str, str]:
         project_id=brief.project_id,
         model=MODEL,
         bond=brief.bond,
-        near_miss="comes back" if brief.owner_pays_misses else f"comes back, less the fee of {brief.fee}",
         worse_tolerance=brief.worse_tolerance,
-        fee=brief.fee,
+        **_describe_losses(brief),
     )
     funds = f"Send it {brief.bond} for the bond, and a little ETH for gas.\n"
     funds += explain_funding(brief.chain_id, is_private=brief.is_private)
@@ -513,7 +521,9 @@ def _write_submission(brief: Brief) -> dict[str, str]:
             else f"{describe_pay(brief.measure)} {brief.cap}".strip()
         )
         rules += GOAL_RULES.format(batches=describe_deciding_batches(brief.rounds), pay=pay)
-    if brief.measure and brief.measure.kind == OWN_CODE:
+    if brief.is_sealed:
+        rules += f"\n\n{SEALED_RULES}"
+    elif brief.measure and brief.measure.kind == OWN_CODE:
         rules += f"\n\n{PYTHON_WARNING}"
     return {"rules": rules, "account": account, "steps": steps}
 
@@ -523,6 +533,17 @@ def _describe_predictions(brief: Brief) -> str:
     if not brief.predictions or brief.is_class:
         return brief.predictions.rstrip()
     return f"{brief.predictions}\n{DELIVERY.format(project_id=brief.project_id)}"
+
+
+def _describe_losses(brief: Brief) -> dict[str, str]:
+    """Return what each failure costs a contributor."""
+    less_fee = f"comes back, less the fee of {brief.fee}"
+    near_miss = {"near_miss": "comes back" if brief.owner_pays_misses else less_fee}
+    if brief.is_sealed:
+        note = "Every win earns the same, so your model needs no price." if brief.is_fixed_reward else PRICE_NOTE
+        return near_miss | {"lateness": "costs the fee", "worse": less_fee, "invalid": less_fee, "note": note}
+    note = f"\\* If the champion changed after you committed, WORSE costs only the fee of {brief.fee}."
+    return near_miss | {"lateness": "loses its bond", "worse": "is lost \\*", "invalid": "is lost", "note": note}
 
 
 def _write_competition(brief: Brief) -> dict[str, str]:

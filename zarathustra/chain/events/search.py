@@ -20,6 +20,7 @@ from zarathustra.core.events import (
     Credited,
     EntriesChosen,
     Fact,
+    KeyAwaited,
     MetadataChanged,
     ModelRegistered,
     RewardPaid,
@@ -48,8 +49,10 @@ OF_SUBMISSION: Final = (
 OF_TASK: Final = ("TaskOpened", "TaskRejected", "TaskSubmitted", "TaskUnfinished", "TaskExpired")
 OF_ACCOUNT: Final = ("Credited", "Withdrawn")
 CLAIMS: Final = ("FeesClaimed", "FeesClaimedIn")  # in the first market, and in a later one
+GRANTS: Final = ("KeyAwaited", "RewardWithheld", "RewardPaid")
 
 F = TypeVar("F")
+Grant = KeyAwaited | RewardWithheld | RewardPaid
 
 
 class MetadataVersion(NamedTuple):
@@ -125,11 +128,11 @@ class EventSearch:
         return Counter(_decode_as(ModelRegistered, holdout, log).author for log in logs)
 
     async def find_reward(self, project_id: ProjectId, index: SubmissionIndex, block: BlockNumber) -> Wei:
-        """Return the reward that was paid or withheld for a submission in the block that settled it; 0 if none was."""
+        """Return the reward that a submission was granted in the block that settled it; 0 if none was."""
         market, topics = self._deployment.get_market(project_id), (_to_topic(project_id), _to_topic(index))
-        logs = await self._scan(market, ("RewardWithheld", "RewardPaid"), block, topics, last=block)
+        logs = await self._scan(market, GRANTS, block, topics, last=block)
         facts = map(self._decode, logs)
-        return next((fact.amount for fact in facts if isinstance(fact, RewardWithheld | RewardPaid)), Wei(0))
+        return next((fact.amount for fact in facts if isinstance(fact, Grant)), Wei(0))
 
     async def find_returned_bond(
         self, project_id: ProjectId, index: SubmissionIndex, settled_at: BlockNumber
@@ -147,24 +150,22 @@ class EventSearch:
             raise Retry(Reason.RPC_ERROR, "the node lacks the event of the verdict", submission=index)
         return next((fact.amount for fact in map(self._decode, logs) if isinstance(fact, BondReturned)), Wei(0))
 
-    async def sum_rewards_since(
-        self, project_id: ProjectId, index: SubmissionIndex, settled_at: BlockNumber, *, are_withheld: bool
-    ) -> int:
+    async def sum_rewards_since(self, project_id: ProjectId, index: SubmissionIndex, settled_at: BlockNumber) -> int:
         """Return the rewards that a project has granted from a submission's verdict on, less those it has taken back.
 
-        A project with a dispute period grants a reward by withholding it, and any other by paying it.
+        A reward can await its key, be withheld and be paid, with an event each. Those of earlier winners do not count.
         """
         market, topics = self._deployment.get_market(project_id), (_to_topic(project_id),)
-        names = ("SubmissionSettled", "RewardReturned", "RewardWithheld" if are_withheld else "RewardPaid")
+        names = ("SubmissionSettled", "RewardReturned", *GRANTS)
         facts = map(self._decode, await self._scan(market, names, settled_at, topics))
         later = list(dropwhile(lambda fact: not (isinstance(fact, SubmissionSettled) and fact.index == index), facts))
         if not later:
             raise Retry(Reason.RPC_ERROR, "the node lacks the event of the verdict", submission=index)
-        granted = sum(fact.amount for fact in later if isinstance(fact, RewardWithheld | RewardPaid))
-        return granted - sum(fact.amount for fact in later if isinstance(fact, RewardReturned))
+        granted = {fact.index: fact.amount for fact in later if isinstance(fact, Grant) and fact.index >= index}
+        return sum(granted.values()) - sum(fact.amount for fact in later if isinstance(fact, RewardReturned))
 
     async def is_reward_returned(self, project_id: ProjectId, index: SubmissionIndex, first: BlockNumber) -> bool:
-        """Return whether a dispute has taken back a reward that was withheld in block `first`."""
+        """Return whether a dispute or a missing key has taken back a reward that was withheld in block `first`."""
         market, topics = self._deployment.get_market(project_id), (_to_topic(project_id), _to_topic(index))
         async for span in self._iter_spans(market, ("RewardPaid", "RewardReturned"), first, topics):
             if span.logs:

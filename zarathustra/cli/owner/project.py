@@ -409,6 +409,8 @@ async def _describe_periods(reader: Reader, found: Listing) -> dict[str, str]:
         "time to reveal": format_blocks(params.reveal_blocks, block_seconds),
         "dispute period": format_blocks(params.dispute_blocks, block_seconds) if params.dispute_blocks else "none",
     }
+    if await reader.market.fetch_is_sealed(found.project_id):
+        rows["models"] = "sealed: only operators can read a submission until it has won"
     if gate := found.gate:
         rows["gate"] = f"{format_address(gate.gate)}, until block {await describe_block(reader.rpc, gate.until)}"
     return rows

@@ -19,8 +19,11 @@ async def fetch_disputable(reader: Reader, project_id: ProjectId, index: Submiss
     head = await reader.tasks.fetch_block_number()
     if submission.outcome is not Outcome.IMPROVED:
         raise Invalid(Reason.NOT_DISPUTABLE, "the verdict promoted no entry", outcome=submission.outcome.name)
+    if withheld.status is RewardStatus.AWAITING_KEY:
+        why = "nobody can verify the winner until its key is published, so its dispute period begins only then"
+        raise Invalid(Reason.NOT_DISPUTABLE, f"{why}. Try again later").with_own_remedy()
     if withheld.status is not RewardStatus.WITHHELD or head >= withheld.until:
-        raise Invalid(Reason.NOT_DISPUTABLE, "the reward is already paid or disputed", head=head)
+        raise Invalid(Reason.NOT_DISPUTABLE, "the reward is already paid, disputed or taken back", head=head)
     limits = await reader.market.fetch_limits(project_id)
     return submission.task_id, limits.dispute_bond
 

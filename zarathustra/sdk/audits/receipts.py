@@ -16,6 +16,7 @@ from zarathustra.formats.strict_json import parse_object
 from zarathustra.sdk.audits.verdicts import Evidence, check_evidence, collect_evidence
 from zarathustra.sdk.evaluation.dry_runs import Evaluate, evaluate_jailed
 from zarathustra.sdk.network.client import Reader
+from zarathustra.sdk.submissions.tickets import TicketFolder
 from zarathustra.store.unixfs import compute_cid
 
 MAX_RECEIPT_BYTES: Final = 64 * 1024  # reports have 4 KiB, block headers less than 1
@@ -67,16 +68,18 @@ def find_changes(claimed: Mapping[str, object], evidence: Evidence) -> list[str]
     return sorted(name for name in found if repr(claimed.get(name)) != repr(found[name]))
 
 
-async def verify_receipt(reader: Reader, raw: bytes, *, evaluate: Evaluate = evaluate_jailed) -> Mapping[str, str]:
+async def verify_receipt(
+    reader: Reader, raw: bytes, *, evaluate: Evaluate = evaluate_jailed, tickets: TicketFolder | None = None
+) -> Mapping[str, str]:
     """Verify a receipt and its verdict. Return an error message for each check by name, or "" if it passed.
 
-    Raises Invalid(BAD_RECEIPT), Invalid(UNKNOWN_TASK) for a task that this network does not know, and the errors of
-    `collect_evidence` if the evaluation cannot be repeated locally.
+    As in `check_evidence`, a secret model's scores are left out. Raises Invalid(BAD_RECEIPT), Invalid(UNKNOWN_TASK) for
+    a task that this network does not know, and the errors of `collect_evidence`.
     """
     claimed = parse_receipt(raw)
     task = await reader.tasks.fetch_task(_find_task_id(claimed))
     evidence = await collect_evidence(
-        reader, task.project_id, task.submission_index, reports=find_report(claimed), evaluate=evaluate
+        reader, task.project_id, task.submission_index, reports=find_report(claimed), evaluate=evaluate, tickets=tickets
     )
     changes = map(escape, find_changes(claimed, evidence))  # a key could fake a line of the output
     named = ", ".join(changes)

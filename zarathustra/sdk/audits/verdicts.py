@@ -11,7 +11,8 @@ A claim in a competition must reach its claimed gain to be IMPROVED, and has two
     claim      the model was registered before the deadline, and scored on the committed test set
     reward     the market paid the reward that the project's terms give for the gain
 
-In a project with a cap, the outcome and the reward are checked against the rewards before the verdict.
+In a project with a cap, the outcome and the reward are checked against the rewards before the verdict. A sealed model
+misses if its reward is below its price. It then stays secret, so only its contributor can check the scores.
 
 The operators' check of a released test set has one more:
 
@@ -33,29 +34,31 @@ from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.events import TaskSubmitted
 from zarathustra.core.keccak import keccak
 from zarathustra.core.outcomes import Code, Outcome
-from zarathustra.core.project import RewardRule
+from zarathustra.core.project import Offer, RewardRule
 from zarathustra.core.promotion import Scores, scores_agree
 from zarathustra.core.quorum import is_approved
 from zarathustra.core.reasons import Reason
-from zarathustra.core.rewards import Ledger, compute_reward, compute_unpaid, is_paid_for
+from zarathustra.core.rewards import NO_WINS, Ledger, compute_payout, compute_reward
 from zarathustra.core.task import OperatorSet, Task
 from zarathustra.core.types import BlockNumber, Cid, Micro, ProjectId, Seed, SubmissionIndex, Wei
 from zarathustra.core.vote import Vote
 from zarathustra.formats.limits import (
     MAX_ARCHITECTURE_BYTES,
     MAX_EVALUATOR_BYTES,
-    MAX_PARAMETERS_BYTES,
     MAX_REPORT_BYTES,
 )
 from zarathustra.formats.model_file import validate_submission
 from zarathustra.formats.open_architecture import parse_any_architecture
 from zarathustra.formats.python_evaluator import is_python  # noqa: TID251
 from zarathustra.formats.report import check_report, compute_scores
+from zarathustra.formats.sealed_model import hash_key
 from zarathustra.sdk.audits.python_scores import PythonRun, build_earlier_request, explain_difference
 from zarathustra.sdk.evaluation.dry_runs import Evaluate, evaluate_jailed, judge
 from zarathustra.sdk.network.client import Reader
 from zarathustra.sdk.projects.download import fetch_referenced_file
+from zarathustra.sdk.projects.models import fetch_model
 from zarathustra.sdk.submissions.progress import fetch_events
+from zarathustra.sdk.submissions.tickets import TicketFolder
 from zarathustra.signing.backends import FAST, load_backend
 from zarathustra.wire.evaluator import EvaluateRequest
 
@@ -78,16 +81,31 @@ class ClaimEvidence:
 
 @dataclass(frozen=True)
 class CapEvidence:
-    """A capped project, what its cap left for the challenger's score, and the reward that the contract granted."""
+    """A capped project, its ledger before the verdict, and the reward that the contract granted."""
 
     project: StoredProject
-    unpaid: Wei | None
+    ledger: Ledger
     reward: Wei
 
 
 @dataclass(frozen=True)
+class SaleEvidence:
+    """A project that seals models, and the price of the submission's offer.
+
+    `has_secret_champion` means that the task's champion has no key. If its win was undone, the task could not win.
+    """
+
+    project: StoredProject
+    price: Wei
+    has_secret_champion: bool
+
+
+@dataclass(frozen=True)
 class Evidence:
-    """The data needed to verify the operators' result for a submission. `ours` holds locally recomputed scores."""
+    """The data needed to verify the operators' result for a submission.
+
+    `ours` holds locally recomputed scores, and is None if one of the two models is secret.
+    """
 
     deployment: Deployment
     task: Task
@@ -96,7 +114,7 @@ class Evidence:
     transaction_hash: bytes  # the transaction that posted the certificate
     posted: PostedCertificate
     report: bytes
-    ours: Scores
+    ours: Scores | None
     min_gain: Micro
     worse_tolerance: Micro
     outcome: Outcome
@@ -104,6 +122,7 @@ class Evidence:
     checked: Competition | None = None  # set if the submission is the check of this competition's test set
     python_run: PythonRun | None = None  # set if the owner's code decides the scores
     cap: CapEvidence | None = None
+    sale: SaleEvidence | None = None
 
     @property
     def seed(self) -> Seed:
@@ -112,8 +131,13 @@ class Evidence:
 
 
 def check_evidence(evidence: Evidence) -> Mapping[str, str]:
-    """Run all checks on a verdict. Return an error message for each check by name, or "" if it passed."""
+    """Run all checks on a verdict. Return an error message for each check by name, or "" if it passed.
+
+    The check "scores" is left out if a model is secret.
+    """
     problems = {name: _run_check(check, evidence) for name, check in CHECKS.items()}
+    if evidence.ours is None:
+        del problems["scores"]
     if evidence.claimed is not None:
         problems |= {name: _run_check(check, evidence, evidence.claimed) for name, check in CLAIM_CHECKS.items()}
     if evidence.cap is not None:
@@ -130,12 +154,13 @@ async def collect_evidence(
     *,
     reports: Mapping[Cid, bytes] = NO_REPORTS,
     evaluate: Evaluate = evaluate_jailed,
+    tickets: TicketFolder | None = None,
 ) -> Evidence:
     """Fetch the evidence for a verdict from the chain and IPFS, and repeat its evaluation locally.
 
-    `reports` holds evaluation reports that are already available, by their computed CIDs. Raises Invalid(STILL_RUNNING)
-    if there is no verdict, Invalid(NO_TORCH) if the engine needs torch, and Retry if a node or an artefact is
-    unreachable.
+    `reports` holds evaluation reports that are already available, by their computed CIDs. `tickets` have the keys to
+    the user's own sealed models. Raises Invalid(STILL_RUNNING) if there is no verdict, Invalid(NO_TORCH) if the engine
+    needs torch, and Retry if a node, an artefact or a winner's key is unavailable.
     """
     seen = await fetch_events(reader, project_id, index)
     submitted = [(one, one.fact.task_id) for one in seen if isinstance(one.fact, TaskSubmitted)]
@@ -148,7 +173,17 @@ async def collect_evidence(
     project = await reader.market.fetch_stored_project(project_id)
     competition = await reader.holdout.fetch_competition(project_id)
     deployment = reader.deployment
-    request = await _fetch_request(reader, task, deployment.derive_seed(task, header))
+    offer, theirs = await reader.market.fetch_offer(project_id, index), Scores.of(posted.evaluation)
+    own_key = _find_own_key(tickets, deployment.chain_id, project_id, offer) if tickets and offer else None
+    ours, python_run = None, None
+    try:
+        request = await _fetch_request(reader, task, deployment.derive_seed(task, header), own_key)
+    except Invalid as error:
+        if error.reason is not Reason.SECRET_MODEL:
+            raise
+    else:
+        ours = await recompute_scores(evaluate, request, theirs, tolerance=task.input.tolerance)
+        python_run = await _fetch_python_run(reader, request, theirs, task, last.block_number)
     return Evidence(
         deployment=deployment,
         task=task,
@@ -158,15 +193,23 @@ async def collect_evidence(
         posted=posted,
         report=reports.get(posted.report_cid)
         or await reader.artefacts.fetch(posted.report_cid, max_bytes=MAX_REPORT_BYTES),
-        ours=await recompute_scores(evaluate, request, Scores.of(posted.evaluation), tolerance=task.input.tolerance),
+        ours=ours,
         min_gain=project.min_gain,
         worse_tolerance=project.worse_tolerance,
         outcome=(await reader.market.fetch_submission(project_id, index)).outcome,
         claimed=await _fetch_claim_evidence(reader, project, competition, task, last.block_number),
         checked=competition if competition.is_check(index) else None,
-        python_run=await _fetch_python_run(reader, request, Scores.of(posted.evaluation), task, last.block_number),
-        cap=await fetch_cap_evidence(reader, project_id, index, posted.evaluation.challenger_score, last.block_number),
+        python_run=python_run,
+        cap=await fetch_cap_evidence(reader, project_id, index, last.block_number),
+        sale=await _fetch_sale_evidence(reader, project, task, offer) if offer else None,
     )
+
+
+def _find_own_key(tickets: TicketFolder, chain_id: int, project_id: ProjectId, offer: Offer) -> bytes | None:
+    if offer.key is not None:
+        return None
+    keys = (ticket.key for ticket in tickets.list_all(chain_id, project_id))
+    return next((key for key in keys if key and hash_key(key) == offer.key_hash), None)
 
 
 async def recompute_scores(evaluate: Evaluate, request: EvaluateRequest, theirs: Scores, *, tolerance: int) -> Scores:
@@ -183,7 +226,7 @@ async def recompute_scores(evaluate: Evaluate, request: EvaluateRequest, theirs:
 
 
 async def fetch_cap_evidence(
-    reader: Reader, project_id: ProjectId, index: SubmissionIndex, score: Micro, settled_at: BlockNumber | None
+    reader: Reader, project_id: ProjectId, index: SubmissionIndex, settled_at: BlockNumber | None
 ) -> CapEvidence | None:
     """Reconstruct the cap at a verdict, or return None if the project has no cap.
 
@@ -193,11 +236,16 @@ async def fetch_cap_evidence(
     if project.reward_rule is not RewardRule.CAPPED or settled_at is None:
         return None
     search = EventSearch(reader.rpc, reader.deployment)
-    since = await search.sum_rewards_since(project_id, index, settled_at, are_withheld=project.dispute_blocks > 0)
+    since = await search.sum_rewards_since(project_id, index, settled_at)
     if (await reader.market.fetch_stored_project(project_id)).rewards_paid != project.rewards_paid:
         raise Retry(Reason.STALE_HEAD, "the project granted a reward while its events were read")
-    unpaid = compute_unpaid(project, Ledger(project.baseline_score, project.rewards_paid - since), score)
-    return CapEvidence(project, unpaid, await search.find_reward(project_id, index, settled_at))
+    ledger = Ledger(project.baseline_score, project.rewards_paid - since)
+    return CapEvidence(project, ledger, await search.find_reward(project_id, index, settled_at))
+
+
+async def _fetch_sale_evidence(reader: Reader, project: StoredProject, task: Task, offer: Offer) -> SaleEvidence:
+    champion = await reader.market.fetch_offer(task.project_id, await reader.tasks.fetch_champion_index(task))
+    return SaleEvidence(project, offer.price, has_secret_champion=champion is not None and champion.key is None)
 
 
 async def _fetch_python_run(
@@ -241,16 +289,19 @@ async def _fetch_claim_evidence(
     )
 
 
-async def _fetch_request(reader: Reader, task: Task, task_seed: Seed) -> EvaluateRequest:
+async def _fetch_request(reader: Reader, task: Task, task_seed: Seed, own_key: bytes | None = None) -> EvaluateRequest:
+    """Download a task's input. Raises Invalid(SECRET_MODEL) unless both models can be read."""
     fetch, given = reader.artefacts.fetch, task.input
+    challenger = await _fetch_challenger(reader, task, own_key)
+    champion = await fetch_model(reader, task.project_id, await reader.tasks.fetch_champion_index(task))
     architecture = await fetch(given.architecture_cid, max_bytes=MAX_ARCHITECTURE_BYTES)
     evaluator = await fetch(given.evaluator_cid, max_bytes=MAX_EVALUATOR_BYTES)
     return EvaluateRequest(
         input_hash=input_hash(task.input_root, task_seed),
         architecture=architecture,
         evaluator=evaluator,
-        champion=await fetch(given.champion_cid, max_bytes=MAX_PARAMETERS_BYTES),
-        challenger=await fetch(given.challenger_cid, max_bytes=MAX_PARAMETERS_BYTES),
+        champion=champion,
+        challenger=challenger,
         seed=task_seed,
         rounds=given.rounds,
         k=task.k,
@@ -258,6 +309,16 @@ async def _fetch_request(reader: Reader, task: Task, task_seed: Seed) -> Evaluat
         data=await fetch_referenced_file(reader, evaluator, data=given.data),
         base=await fetch_referenced_file(reader, architecture),
     )
+
+
+async def _fetch_challenger(reader: Reader, task: Task, own_key: bytes | None) -> bytes:
+    """Return a task's model. A sealed file that operators must refuse becomes an empty one, which is INVALID too."""
+    try:
+        return await fetch_model(reader, task.project_id, task.submission_index, key=own_key, checks_header=True)
+    except Invalid as error:
+        if error.reason is not Reason.BAD_SEAL:
+            raise
+        return b""
 
 
 # ---- Checks. Each raises Invalid with the discrepancy if it fails.
@@ -293,7 +354,7 @@ def _check_report(evidence: Evidence) -> None:
 
 def _check_scores(evidence: Evidence) -> None:
     theirs = Scores.of(evidence.posted.evaluation)
-    if scores_agree(evidence.ours, theirs, evidence.task.input.tolerance):
+    if evidence.ours is None or scores_agree(evidence.ours, theirs, evidence.task.input.tolerance):
         return
     if evidence.python_run is not None:
         cause = explain_difference(evidence.report, evidence.python_run)
@@ -305,8 +366,11 @@ def _check_scores(evidence: Evidence) -> None:
 def _check_outcome(evidence: Evidence) -> None:
     scores = Scores.of(evidence.posted.evaluation)
     required = evidence.min_gain if evidence.claimed is None else evidence.claimed.claim.gain
-    is_capped = evidence.cap is not None and is_paid_for(evidence.cap.project, evidence.cap.unpaid)
-    expected = judge(scores, min_gain=required, worse_tolerance=evidence.worse_tolerance, is_capped=is_capped)
+    was_void = (
+        evidence.sale is not None and evidence.sale.has_secret_champion and evidence.outcome is not Outcome.IMPROVED
+    )
+    earns_nothing = was_void or _compute_payout(evidence) == 0
+    expected = judge(scores, min_gain=required, worse_tolerance=evidence.worse_tolerance, is_capped=earns_nothing)
     if evidence.checked is not None and scores.code is Code.VALID:
         expected = Outcome.NOT_IMPROVED  # the baseline against itself cannot win, whatever the minimum gain
     if evidence.outcome is not expected:
@@ -337,8 +401,16 @@ def _check_reward(evidence: Evidence, claimed: ClaimEvidence) -> None:
 
 
 def _check_capped_reward(evidence: Evidence, cap: CapEvidence) -> None:
-    gain = evidence.posted.evaluation.gain_lower_bound
-    _require_reward(evidence, cap.reward, compute_reward(cap.project, gain, unpaid=cap.unpaid))
+    _require_reward(evidence, cap.reward, _compute_payout(evidence) or Wei(0))
+
+
+def _compute_payout(evidence: Evidence) -> Wei | None:
+    """Return what the signed scores earn, or None if there is neither a cap nor a price that could make them miss."""
+    cap, sale = evidence.cap, evidence.sale
+    if (terms := cap or sale) is None:
+        return None
+    ledger, price = cap.ledger if cap else NO_WINS, sale.price if sale else 0
+    return compute_payout(terms.project, ledger, evidence.posted.evaluation, price=price)
 
 
 def _require_reward(evidence: Evidence, granted: Wei, for_a_win: Wei) -> None:

@@ -16,6 +16,7 @@ from zarathustra.sdk.evaluation.cliffs import describe_visibility
 from zarathustra.sdk.evaluation.lucky_wins import check_luck
 from zarathustra.sdk.evaluation.soundness import SOLVES_NOTHING
 from zarathustra.sdk.projects.definition import Terms
+from zarathustra.sdk.publishing.network_support import SEALED_MODELS
 
 
 def describe_scoring(
@@ -48,11 +49,20 @@ def describe_terms(terms: Terms, spec: ProjectSpec, baseline: Micro, offer: Offe
     show, measure = terms.currency.format, spec.measure
     reward = show(terms.max_reward)
     first_step = describe_next_step(measure, baseline, terms, terms.currency)
+    if offer.is_sealed:
+        entry = {
+            "entry": f"{terms.rounds} rounds; a miss or a worse model costs {show(terms.fee)}",
+            "models": SEALED_MODELS,
+        }
+    else:
+        entry = {
+            "entry": f"{terms.rounds} rounds; a miss costs {show(terms.fee)}, and a worse model {show(terms.bond)}"
+        }
     return {
         "reward": f"{reward} for the whole way to the goal; {first_step}",
         "beyond it": f"gains past the goal are paid too: up to {reward} for a win, and {show(terms.pool)} in all",
         "cap": describe_cap(terms, terms.currency),
-        "entry": f"{terms.rounds} rounds; a miss costs {show(terms.fee)}, and a worse model {show(terms.bond)}",
+        **entry,
         "deposit": f"{show(terms.pool)} for rewards and {show(terms.budget)} for fees; you get back what is left",
         "open for": offer.duration,
         "licence": spec.metadata.licence,

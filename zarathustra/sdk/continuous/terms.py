@@ -37,7 +37,7 @@ reward_rate = "{rate}"
 max_reward = "{reward}"
 pool = "{pool}"  # submissions stop once this is below max_reward; you get back what is not won
 min_gain = {min_gain:.6f}  # in the on-chain score; a smaller proven gain, worth under {min_reward}, earns nothing
-worse_tolerance = {worse_tolerance:.6f}  # a model that is provably worse by more than this loses its bond
+worse_tolerance = {worse_tolerance:.6f}  # a model that is provably worse by more than this is WORSE, not a near miss
 
 fee = "{fee}"  # operators earn this for each evaluation
 bond = "{bond}"  # a contributor's deposit; at least two fees
@@ -60,6 +60,7 @@ class Offer:
     reward: Wei
     duration: str
     market: Options
+    is_sealed: bool = True  # whether the network's newest market seals models
 
     def compute_cost(self, work: int) -> Wei:
         """Return the fee that covers the operators' gas, and this much work for each model."""
@@ -76,7 +77,8 @@ async def fetch_offer(reward: str, duration: Deadline, network: Network | None, 
     if (market.deadline - now) / market.block_seconds > MAX_OPEN_BLOCKS:
         days = int(MAX_OPEN_BLOCKS * market.block_seconds / 86_400)
         raise Invalid(Reason.BAD_TERMS, f"a project can stay open for at most {days} days on this network")
-    return Offer(amount, format_duration(market.deadline - now).replace(",", ""), market)
+    is_sealed = network is None or network.deployment.get_newest_release().seals_models
+    return Offer(amount, format_duration(market.deadline - now).replace(",", ""), market, is_sealed)
 
 
 def write_terms(offer: Offer, measure: Measure, scores: Sequence[Micro], *, rounds: int, work: int) -> bytes:

@@ -55,7 +55,7 @@ async def fetch_provenance(
     winners = await reader.market.fetch_winners(project_id)
     champion = await reader.market.fetch_submission(project_id, index)
     if index != BASELINE_INDEX and index not in winners:
-        raise Invalid(Reason.WRONG_PHASE, "a dispute has overturned the champion's result, so it has no verified score")
+        raise Invalid(Reason.WRONG_PHASE, "the champion's win was overturned or undone, so it has no verified score")
     if index == BASELINE_INDEX and spec.is_competition:
         raise Invalid(Reason.WRONG_PHASE, "a competition's baseline has no verified score: only a winner has")
     if champion.outcome not in (Outcome.IMPROVED, Outcome.NOT_IMPROVED):

@@ -121,6 +121,7 @@ async def fetch_description(reader: Reader, project_id: ProjectId, index: Submis
     reward = await reader.market.fetch_withheld(project_id, index)
     until = await describe_block(reader.rpc, reward.until)
     caveats = {
+        RewardStatus.AWAITING_KEY: "; its reward is not paid yet",
         RewardStatus.WITHHELD: f"; its reward is withheld, and can be disputed until block {until}",
         RewardStatus.DISPUTED: "; its result is disputed, and may be overturned",
     }

@@ -10,6 +10,7 @@ from zarathustra.chain.market import BASELINE_INDEX
 from zarathustra.core.errors import Invalid, Retry, ZarathustraError
 from zarathustra.core.events import RewardReturned, SubmissionSettled
 from zarathustra.core.outcomes import SCORED, Outcome
+from zarathustra.core.project import KEY_BLOCKS
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import BlockNumber, ProjectId, SubmissionIndex
 from zarathustra.formats.collapse import Champion, Verdict, find_collapse, list_champions
@@ -106,6 +107,8 @@ async def _fetch_review(reader: Reader, project_id: ProjectId) -> ChampionReview
     if project.dispute_blocks:
         resolve_blocks = (await reader.market.fetch_limits(project_id)).resolve_blocks
         last = BlockNumber(last + project.dispute_blocks + resolve_blocks)
+    if reader.deployment.get_release(project_id).seals_models:
+        last = BlockNumber(last + 2 * KEY_BLOCKS)  # a key can come late, and so can the undoing of a win without one
     facts = await EventSearch(reader.rpc, reader.deployment).find_verdicts(project_id, project.created_at, last)
     overturned = {fact.index for fact in facts if isinstance(fact, RewardReturned)}
     champions = list_champions(

@@ -12,7 +12,7 @@ from zarathustra.core.project import KEY_BLOCKS
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Cid, ProjectId, SubmissionIndex
 from zarathustra.formats.limits import MAX_PARAMETERS_BYTES
-from zarathustra.formats.sealed_model import open_model
+from zarathustra.formats.sealed_model import open_model, read_header
 from zarathustra.sdk.network import polling
 from zarathustra.sdk.network.client import Reader
 from zarathustra.store.unixfs import compute_cid
@@ -23,19 +23,31 @@ KEY_WAIT_MINUTES: Final = 5  # keepers publish a key a few blocks after the win
 
 
 async def fetch_model(
-    reader: Reader, project_id: ProjectId, index: SubmissionIndex, *, key: bytes | None = None
+    reader: Reader,
+    project_id: ProjectId,
+    index: SubmissionIndex,
+    *,
+    key: bytes | None = None,
+    checks_header: bool = False,
 ) -> bytes:
     """Return the plain model of a revealed submission. `key` is a contributor's key to its own sealed model.
 
     Waits for a new winner's key, and raises Retry(NO_KEY) if that takes too long. Raises Invalid(SECRET_MODEL) for a
-    sealed model that has not won, and Retry(UNAVAILABLE) if nobody serves the file.
+    sealed model that has not won, Invalid(BAD_SEAL) for a damaged one, and Retry(UNAVAILABLE) if nobody serves the
+    file. `checks_header` also applies the operators' rules for a challenger's seller and recipients.
     """
     cid = await reader.market.fetch_parameters_cid(project_id, index)
     offer = await reader.market.fetch_offer(project_id, index)
     if offer is None:
         return await reader.artefacts.fetch(cid, max_bytes=MAX_PARAMETERS_BYTES)
     key = offer.key or key or await _wait_for_key(reader, project_id, index)
-    return await asyncio.to_thread(open_model, await reader.artefacts.fetch(cid, max_bytes=MAX_ARTEFACT_BYTES), key)
+    file = await reader.artefacts.fetch(cid, max_bytes=MAX_ARTEFACT_BYTES)
+    if checks_header:
+        header = read_header(file)
+        is_own = header.seller == await reader.market.fetch_seller(project_id, index)
+        if not (is_own and await reader.tasks.fetch_were_recipients(header.recipients, offer.offered_at)):
+            raise Invalid(Reason.BAD_SEAL, "the model is sealed for another submission or for other operators")
+    return await asyncio.to_thread(open_model, file, key)
 
 
 async def fetch_model_cid(reader: Reader, project_id: ProjectId, index: SubmissionIndex) -> Cid:

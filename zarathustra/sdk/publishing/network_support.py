@@ -11,7 +11,7 @@ from zarathustra.chain.deposits import validate_deposits_open, validate_pool
 from zarathustra.core.errors import Invalid
 from zarathustra.core.project import RewardRule
 from zarathustra.core.reasons import Reason
-from zarathustra.core.types import Micro
+from zarathustra.core.types import ZERO_ADDRESS, Micro
 from zarathustra.formats.engines import EngineSpec
 from zarathustra.formats.versions import find_opt_in_format
 from zarathustra.sdk.competitions.host.hosting import is_competition
@@ -19,12 +19,17 @@ from zarathustra.sdk.competitions.network_rules import count_open_blocks
 from zarathustra.sdk.network.client import Reader
 from zarathustra.sdk.network.config import Network
 from zarathustra.sdk.projects.definition import Artefacts, Terms
+from zarathustra.sdk.projects.recipients import fetch_recipients
 from zarathustra.sdk.projects.uploads import require_operator_uploads, require_upload_format
 from zarathustra.starter_kit.prize import ANY_GAIN
 from zarathustra.system.manual import link_pages
 
 CUDA_TOLERANCE: Final = Micro(10)  # GPU models use different kernels, so their scores differ slightly
 REFRESH: Final = "then save the new network file with `zarathustra network add`"
+SEALED_MODELS: Final = (
+    "submissions are encrypted: you can read a model only once it has won, and a contributor can refuse a reward below "
+    "its own price"
+)
 OUTDATED_FILE: Final = (
     "the network has a newer market than your network file lists, and the project would get an older one's rules. Save "
     "the current file with `zarathustra network add`, or pass `force` (--force) to publish in the older market"
@@ -43,11 +48,19 @@ async def validate_network(reader: Reader, artefacts: Artefacts, terms: Terms, *
     if is_competition(artefacts, terms):
         await require_operator_uploads(reader)
         await count_open_blocks(reader, terms.deadline)
+    if will_seal_models(reader.network, artefacts, terms):
+        await fetch_recipients(reader, terms.quorum_bps)
     for name in _list_served_formats(artefacts, terms):
         await require_upload_format(reader, name)
     market = reader.deployment.get_newest_market()
     await validate_deposits_open(reader.rpc, market)
     await validate_pool(reader.rpc, market, await reader.tokens.fetch(terms.token), terms.pool)
+
+
+def will_seal_models(network: Network, artefacts: Artefacts, terms: Terms) -> bool:
+    """Return whether a new project's submissions will be sealed: its market can do that, and it has no gate."""
+    has_gate = terms.gate != ZERO_ADDRESS or is_competition(artefacts, terms)
+    return network.deployment.get_newest_release().seals_models and not has_gate
 
 
 def validate_network_file(network: Network, artefacts: Artefacts, terms: Terms, *, force: bool = False) -> None:

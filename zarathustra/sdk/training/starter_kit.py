@@ -250,7 +250,8 @@ async def build_starter_kit(
     if (setup := spec.prediction_files) and measure.metric in METRICS:
         brief = replace(brief, predictions=describe_folder(setup, METRICS[measure.metric]))
     if not spec.is_competition:
-        brief = replace(brief, is_gated=await reader.market.find_gate(project_id) is not None)
+        is_gated = await reader.market.find_gate(project_id) is not None
+        brief = replace(brief, is_gated=is_gated, is_sealed=await reader.market.fetch_is_sealed(project_id))
     else:
         competition = await reader.holdout.fetch_competition(project_id)
         periods = await reader.holdout.fetch_periods(project_id) if competition.deadline else None

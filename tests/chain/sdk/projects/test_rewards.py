@@ -72,5 +72,5 @@ async def test_capped_rewards_equal_the_contracts_and_can_be_reconstructed_later
             await market.center.resolve(task_id, is_overturned=is_overturned)
 
     for index, score, block, unpaid, reward in history:
-        evidence = await fetch_cap_evidence(client.reader, 1, index, score, block)
-        assert (evidence.unpaid, evidence.reward) == (unpaid, reward)
+        evidence = await fetch_cap_evidence(client.reader, 1, index, block)
+        assert (compute_unpaid(evidence.project, evidence.ledger, score), evidence.reward) == (unpaid, reward)

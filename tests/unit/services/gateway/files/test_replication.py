@@ -471,3 +471,17 @@ async def test_flood_of_unpaid_uploads_gives_way_to_another_owner_and_evicts_no_
         ours = await upload(replicator, make_file("ours", 2 * MIB), "owner")
         assert await world.keeps(ours, named) == [True, True]
         assert sum(root in replicator.site.unpaid.uploads for root in flood) == 2
+
+
+@simulated
+async def test_queued_offers_may_overdraw_a_full_budget_and_one_that_would_not_fit_is_refused(world: World) -> None:
+    catalog, offers = world.catalog, [world.publish(number, MIB) for number in range(3)]
+    project_id = catalog.open(world.publish("baseline", MIB))
+    for index, offer in enumerate(offers, start=1):
+        catalog.reveal(project_id, offer, index)
+    async with world.run(active=2 * MIB, archive=0, unpaid_bytes=3 * MIB) as replicator:
+        assert await world.keeps_later(*offers) == [True] * 3
+        assert [offer in replicator.layout.urgent for offer in offers] == [True, False, False]
+        await replicator.validate_queued(MIB // 2)
+        with pytest.raises(Retry, match="no room for another queued model"):
+            await replicator.validate_queued(MIB)

@@ -21,6 +21,7 @@ from typing import Final, TypeVar
 from unittest.mock import patch
 
 import click
+from zarathustra.operator.sealed_models import SealedModels
 
 from benchmarks.transfers import run_service
 from devnet.parts.anvil import Anvil
@@ -50,7 +51,6 @@ from zarathustra.formats.metadata import FORMAT as METADATA_FORMAT
 from zarathustra.formats.report import unavailable_result
 from zarathustra.formats.sealed_model import derive_operator_key
 from zarathustra.operator.assessment import Assessor
-from zarathustra.operator.sealed_models import SealedModels
 from zarathustra.sdk.network.client import Client, open_client
 from zarathustra.sdk.network.config import NetworkFile
 from zarathustra.sdk.projects.definition import Artefacts

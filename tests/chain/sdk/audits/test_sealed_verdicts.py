@@ -4,9 +4,10 @@ from dataclasses import replace
 from functools import partial
 
 import pytest
+from zarathustra.operator.sealed_models import SealedModels
 
 from tests.kit.chain.accounts import open_account, publish
-from tests.kit.chain.market import ACCOUNTS, CONTRIBUTOR, ETHER, IMPROVED, OPERATOR_KEYS, SALT, Verdict
+from tests.kit.chain.market import ACCOUNTS, CONTRIBUTOR, ETHER, OPERATOR_KEYS, SALT, Verdict
 from tests.kit.line_project import LINE_TERMS, build_artefacts, build_model, compute_loss
 from tests.kit.scoring.fake_models import ArtefactStore
 from zarathustra.core.outcomes import Code, Outcome
@@ -15,7 +16,6 @@ from zarathustra.core.promotion import Gain
 from zarathustra.core.reasons import Reason
 from zarathustra.formats.sealed_model import derive_operator_key, hash_key, read_header, seal_model
 from zarathustra.operator.assessment import Assessor
-from zarathustra.operator.sealed_models import SealedModels
 from zarathustra.sdk.audits.receipts import build_receipt, verify_receipt
 from zarathustra.sdk.audits.verdicts import CHECKS, check_evidence, collect_evidence
 from zarathustra.sdk.submissions.flow import enter

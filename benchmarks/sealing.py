@@ -21,7 +21,6 @@ from typing import Final, TypeVar
 from unittest.mock import patch
 
 import click
-from zarathustra.operator.sealed_models import SealedModels
 
 from benchmarks.transfers import run_service
 from devnet.parts.anvil import Anvil
@@ -51,6 +50,7 @@ from zarathustra.formats.metadata import FORMAT as METADATA_FORMAT
 from zarathustra.formats.report import unavailable_result
 from zarathustra.formats.sealed_model import derive_operator_key
 from zarathustra.operator.assessment import Assessor
+from zarathustra.operator.sealed_models import SealedModels
 from zarathustra.sdk.network.client import Client, open_client
 from zarathustra.sdk.network.config import NetworkFile
 from zarathustra.sdk.projects.definition import Artefacts
@@ -78,8 +78,7 @@ class Costs:
     rounds: defaultdict[str, list[tuple[float, int]]] = field(default_factory=lambda: defaultdict(list))
 
     async def measure(self, step: str, work: Awaitable[T]) -> T:
-        gc.collect()
-        Path("/proc/self/clear_refs").write_text("5")  # resets the peak to the present size
+        reset_peak()
         resident, started = read_peak_bytes(), time.process_time()
         result = await work
         self.rounds[step].append((time.process_time() - started, read_peak_bytes() - resident))
@@ -182,6 +181,12 @@ async def publish_gateway(market: TestMarket, folder: Path) -> dict[str, str]:
         await GatewaysContract(market.owner, market.deployment).set_url(operator, f"http://{address}")
     names = ",".join(f"0x{operator.hex()}" for operator in operators)
     return {"DEPLOYMENT_FILE": str(record), "PUBLIC_LISTEN": address, "OPERATORS": names, "POLL_SECONDS": "0.2"}
+
+
+def reset_peak() -> None:
+    """Make the process's present size its peak."""
+    gc.collect()
+    Path("/proc/self/clear_refs").write_text("5")
 
 
 def read_peak_bytes() -> int:

@@ -6,6 +6,7 @@ randomness. So one operator can check all copies, and all operators reach the sa
 
 import hmac
 import struct
+from collections.abc import Awaitable, Callable
 from dataclasses import dataclass
 from hashlib import sha256
 from typing import Final
@@ -18,8 +19,16 @@ from nacl.public import PrivateKey
 
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
-from zarathustra.core.sealing import KEY_BYTES, Recipients, Seller
-from zarathustra.core.types import MAX_OPERATORS, Address, ProjectId, SetVersion, validate_length, validate_range
+from zarathustra.core.sealing import KEY_BYTES, Recipients, Seal, Seller
+from zarathustra.core.types import (
+    MAX_OPERATORS,
+    Address,
+    BlockNumber,
+    ProjectId,
+    SetVersion,
+    validate_length,
+    validate_range,
+)
 from zarathustra.formats.release_key import OVERHEAD_BYTES as COPY_BYTES
 from zarathustra.formats.release_key import KeyPair, decrypt_entry, encrypt_entry
 
@@ -87,6 +96,17 @@ def read_header(file: bytes) -> Header:
     return Header(seller, key_hash, Recipients(SetVersion(set_id), keys))
 
 
+async def validate_header(
+    file: bytes, seal: Seal, were_recipients: Callable[[Recipients, BlockNumber], Awaitable[bool]]
+) -> None:
+    """Raise Invalid(BAD_SEAL) unless a challenger's header agrees with the chain. The start of its file suffices."""
+    header = read_header(file)
+    if (header.seller, header.key_hash) != (seal.seller, seal.offer.key_hash):
+        raise Invalid(Reason.BAD_SEAL, "the model is sealed for another submission")
+    if not await were_recipients(header.recipients, seal.offer.offered_at):
+        raise Invalid(Reason.BAD_SEAL, "the model is sealed for other operators")
+
+
 def find_model_key(file: bytes, own: KeyPair) -> bytes | None:
     """Return an operator's copy of the model's key, or None if it is no recipient. Raises Invalid(BAD_SEAL)."""
     header = read_header(file)
@@ -105,7 +125,7 @@ def find_model_key(file: bytes, own: KeyPair) -> bytes | None:
 def open_model(file: bytes, key: bytes) -> bytes:
     """Return the plain model, after checking the key's hash, every copy and the body. Raises Invalid(BAD_SEAL).
 
-    The caller must compare the header with the submission, its offer and the chain's list of recipients.
+    A challenger must also pass `validate_header`.
     """
     header = read_header(file)
     try:

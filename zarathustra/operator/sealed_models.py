@@ -15,7 +15,7 @@ from zarathustra.core.sealing import Recipients, Seal
 from zarathustra.core.task import Task
 from zarathustra.core.types import BlockNumber, Cid, ProjectId, SubmissionIndex
 from zarathustra.formats.release_key import KeyPair
-from zarathustra.formats.sealed_model import MAX_OVERHEAD_BYTES, find_model_key, open_model, read_header
+from zarathustra.formats.sealed_model import MAX_OVERHEAD_BYTES, find_model_key, open_model, validate_header
 from zarathustra.store.cid import parse_cid
 from zarathustra.store.downloader import read_start
 from zarathustra.store.port import ArtefactSource
@@ -81,7 +81,7 @@ class SealedModels:
         start = await fetch_header(self._artefacts, file.cid, size=size, limit=max_bytes + MAX_OVERHEAD_BYTES)
         if file.is_champion:
             return self._unlock_champion(start)
-        await self._check_header(start, file.seal)
+        await validate_header(start, file.seal, self._chain.fetch_were_recipients)
         if (key := offer.key or find_model_key(start, self._own)) is None:
             raise Retry(Reason.NOT_RECIPIENT, "the model is not sealed for this operator's key")
         return key
@@ -97,13 +97,6 @@ class SealedModels:
         if len(model) >= MIN_CACHED_BYTES and file.cid not in self._plain_cids:
             self._plain_cids[file.cid] = await asyncio.to_thread(compute_cid, model)
         return model
-
-    async def _check_header(self, start: bytes, seal: Seal) -> None:
-        header = read_header(start)
-        if (header.seller, header.key_hash) != (seal.seller, seal.offer.key_hash):
-            raise Invalid(Reason.BAD_SEAL, "the model is sealed for another submission")
-        if not await self._chain.fetch_were_recipients(header.recipients, seal.offer.offered_at):
-            raise Invalid(Reason.BAD_SEAL, "the model is sealed for other operators")
 
     def _unlock_champion(self, start: bytes) -> bytes:
         """Return our copy of a champion's key. Lacking one is never Invalid, which would suspend the project."""

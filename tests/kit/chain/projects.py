@@ -104,6 +104,7 @@ def store_project(node: ContractNode, params: ProjectParams | None = None, **cha
     shared = {one.name: getattr(published, one.name) for one in fields(StoredProject) if hasattr(published, one.name)}
     node.put_view(abi.MODEL_SUBMISSION, "getProject", PROJECT, value=StoredProject(**{**shared, **stored, **changes}))
     node.put_view(abi.MODEL_SUBMISSION, "metadataChangedAt", PROJECT, value=0)
+    node.put_view(abi.MODEL_SUBMISSION, "gateOf", PROJECT, value=ZERO_ADDRESS)
     baseline = build_submission(since=CREATED_AT, content=terms_hash(published), contributor=OWNER)
     node.put_view(abi.MODEL_SUBMISSION, "getSubmission", PROJECT, 0, value=baseline)
 

@@ -244,7 +244,7 @@ async def fetch_cap_evidence(
 
 
 async def _fetch_sale_evidence(reader: Reader, project: StoredProject, task: Task, offer: Offer) -> SaleEvidence:
-    champion = await reader.market.fetch_offer(task.project_id, await reader.tasks.fetch_champion_index(task))
+    champion = await reader.market.fetch_offer(task.project_id, task.champion_index)
     return SaleEvidence(project, offer.price, has_secret_champion=champion is not None and champion.key is None)
 
 
@@ -293,7 +293,7 @@ async def _fetch_request(reader: Reader, task: Task, task_seed: Seed, own_key: b
     """Download a task's input. Raises Invalid(SECRET_MODEL) unless both models can be read."""
     fetch, given = reader.artefacts.fetch, task.input
     challenger = await _fetch_challenger(reader, task, own_key)
-    champion = await fetch_model(reader, task.project_id, await reader.tasks.fetch_champion_index(task))
+    champion = await fetch_model(reader, task.project_id, task.champion_index)
     architecture = await fetch(given.architecture_cid, max_bytes=MAX_ARCHITECTURE_BYTES)
     evaluator = await fetch(given.evaluator_cid, max_bytes=MAX_EVALUATOR_BYTES)
     return EvaluateRequest(

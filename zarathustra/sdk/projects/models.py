@@ -8,11 +8,10 @@ from zarathustra.chain.stored import RewardStatus
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.limits import MAX_ARTEFACT_BYTES
 from zarathustra.core.outcomes import Outcome
-from zarathustra.core.project import KEY_BLOCKS
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Cid, ProjectId, SubmissionIndex
 from zarathustra.formats.limits import MAX_PARAMETERS_BYTES
-from zarathustra.formats.sealed_model import open_model, read_header
+from zarathustra.formats.sealed_model import open_model, validate_header
 from zarathustra.sdk.network import polling
 from zarathustra.sdk.network.client import Reader
 from zarathustra.store.unixfs import compute_cid
@@ -37,36 +36,33 @@ async def fetch_model(
     file. `checks_header` also applies the operators' rules for a challenger's seller and recipients.
     """
     cid = await reader.market.fetch_parameters_cid(project_id, index)
-    offer = await reader.market.fetch_offer(project_id, index)
-    if offer is None:
+    seal = await reader.market.fetch_seal(project_id, index, cid)
+    if seal is None:
         return await reader.artefacts.fetch(cid, max_bytes=MAX_PARAMETERS_BYTES)
-    key = offer.key or key or await _wait_for_key(reader, project_id, index)
+    key = seal.offer.key or key or await _wait_for_key(reader, project_id, index)
     file = await reader.artefacts.fetch(cid, max_bytes=MAX_ARTEFACT_BYTES)
     if checks_header:
-        header = read_header(file)
-        is_own = header.seller == await reader.market.fetch_seller(project_id, index)
-        if not (is_own and await reader.tasks.fetch_were_recipients(header.recipients, offer.offered_at)):
-            raise Invalid(Reason.BAD_SEAL, "the model is sealed for another submission or for other operators")
+        await validate_header(file, seal, reader.tasks.fetch_were_recipients)
     return await asyncio.to_thread(open_model, file, key)
 
 
 async def fetch_model_cid(reader: Reader, project_id: ProjectId, index: SubmissionIndex) -> Cid:
     """Return the CID of a submission's plain model. A sealed one must be downloaded for that, as by `fetch_model`."""
-    if await reader.market.fetch_offer(project_id, index) is None:
-        return await reader.market.fetch_parameters_cid(project_id, index)
+    cid = await reader.market.fetch_parameters_cid(project_id, index)
+    if await reader.market.fetch_seal(project_id, index, cid) is None:
+        return cid
     return await asyncio.to_thread(compute_cid, await fetch_model(reader, project_id, index))
 
 
 async def _wait_for_key(reader: Reader, project_id: ProjectId, index: SubmissionIndex) -> bytes:
     name = f"submission {index} of project {project_id}"
-    submission = await reader.market.fetch_stored_submission(project_id, index)
-    if submission.outcome is not Outcome.IMPROVED:
+    if (await reader.market.fetch_stored_submission(project_id, index)).outcome is not Outcome.IMPROVED:
         why = f"{name} has not won, so its model stays secret: only its contributor and the operators can read it"
         raise Invalid(Reason.SECRET_MODEL, why).with_own_remedy()
     deadline, has_warned = get_time() + 60 * KEY_WAIT_MINUTES, False
     while (key := await _find_key(reader, project_id, index)) is None:
         if get_time() >= deadline:
-            undo_from = await describe_block(reader.rpc, submission.since + KEY_BLOCKS)
+            undo_from = await describe_block(reader.rpc, (await reader.market.fetch_withheld(project_id, index)).until)
             raise Retry(
                 Reason.NO_KEY,
                 f"{name} has won, but nobody has published the key to its model yet. Its reward is not paid until "

@@ -4,18 +4,18 @@ from dataclasses import replace
 from functools import partial
 
 import pytest
-from zarathustra.operator.sealed_models import SealedModels
 
 from tests.kit.chain.accounts import open_account, publish
 from tests.kit.chain.market import ACCOUNTS, CONTRIBUTOR, ETHER, OPERATOR_KEYS, SALT, Verdict
 from tests.kit.line_project import LINE_TERMS, build_artefacts, build_model, compute_loss
 from tests.kit.scoring.fake_models import ArtefactStore
 from zarathustra.core.outcomes import Code, Outcome
-from zarathustra.core.project import KEY_BLOCKS, RewardRule
+from zarathustra.core.project import RewardRule
 from zarathustra.core.promotion import Gain
 from zarathustra.core.reasons import Reason
 from zarathustra.formats.sealed_model import derive_operator_key, hash_key, read_header, seal_model
 from zarathustra.operator.assessment import Assessor
+from zarathustra.operator.sealed_models import SealedModels
 from zarathustra.sdk.audits.receipts import build_receipt, verify_receipt
 from zarathustra.sdk.audits.verdicts import CHECKS, check_evidence, collect_evidence
 from zarathustra.sdk.submissions.flow import enter
@@ -102,7 +102,7 @@ async def test_undone_win_and_the_task_that_it_voided_verify_without_their_score
     await publish(market, TERMS, artefacts=build_artefacts(), verdict=BASELINE)
     await market.commit_and_offer(1, build_model(0.75))
     await market.certify(await assess(market))
-    await market.rpc.call("anvil_mine", hex(KEY_BLOCKS))
+    await market.shorten_key_wait(1, 1)
     await market.commit_and_offer(1, build_model(0.25))
     verdict = await assess(market)
     await market.owner_market.undo_win(1, 1)

@@ -11,7 +11,6 @@ from tests.kit.chain.market import ACCOUNTS, OPERATOR_KEYS, OWNER, Verdict, depl
 from tests.kit.line_project import LINE_TERMS, build_artefacts, build_model, build_successor
 from tests.kit.waiting import until, within
 from zarathustra.core.errors import Invalid, Retry
-from zarathustra.core.project import KEY_BLOCKS
 from zarathustra.sdk.audits.disputes import fetch_disputable
 from zarathustra.sdk.continuous.successors import load_last_champion
 from zarathustra.sdk.hub_export.folder import fetch_hub_files
@@ -83,7 +82,7 @@ async def test_win_without_a_key_is_explained_before_and_after_it_is_undone(mark
     with pytest.raises(Invalid, match="its dispute period begins only then"):
         await fetch_disputable(reader, 1, 1)
 
-    await market.rpc.call("anvil_mine", hex(KEY_BLOCKS))
+    await market.shorten_key_wait(1, 1)
     await market.owner_market.undo_win(1, 1)
 
     assert (await fetch_files(reader, 1))[CHAMPION] == build_artefacts().parameters

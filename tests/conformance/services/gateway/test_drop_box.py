@@ -26,6 +26,7 @@ from tests.kit.waiting import until, within
 from zarathustra.core.types import Address
 from zarathustra.formats.architecture import parse_architecture
 from zarathustra.formats.parameters import compute_max_bytes
+from zarathustra.formats.sealed_model import MAX_OVERHEAD_BYTES
 from zarathustra.runtime.rate_limits.per_client import RateLimiter
 from zarathustra.runtime.web.problems import PROBLEM_TYPE
 from zarathustra.store.endpoints import gateway_endpoint, rpc_endpoint
@@ -36,7 +37,7 @@ from zarathustra.store.writer import NoSource, Writer
 from zarathustra.telemetry.metrics import Metrics
 
 PARAMETERS = square_parameters()
-LIMIT = compute_max_bytes(parse_architecture(SQUARE).tensors)
+LIMIT = compute_max_bytes(parse_architecture(SQUARE).tensors) + MAX_OVERHEAD_BYTES
 PATH = f"/v1/projects/{PROJECT}/submissions"
 
 

@@ -239,7 +239,7 @@ def test_base_model_is_served_although_the_owner_has_used_up_its_limit(monkeypat
 async def test_huge_submitted_model_does_not_get_its_project_evicted(world: World) -> None:
     baseline, huge = world.publish("baseline", MIB), world.publish("huge", 4 * MIB)
     world.catalog.reveal(world.catalog.open(baseline), huge)
-    async with world.run(active=2 * MIB, archive=2 * MIB):
+    async with world.run(active=2 * MIB, archive=2 * MIB, unpaid_bytes=MIB):
         assert await world.keeps_later(baseline, huge) == [True, False]
 
 

@@ -51,7 +51,7 @@ async def test_every_reader_gets_the_plain_champion(market, reader, tmp_path):
     files, _ = await fetch_hub_files(reader, 1)
     assert b"which is encrypted" in files["README.md"]
     for source in (reader, replace(reader, artefacts=MemoryStore())):  # the second has only the saved copy
-        assert (await fetch_predictor(source, 1)).predict([[4.0]]).item() == 3
+        assert [tensor.item() for tensor in (await fetch_predictor(source, 1)).tensors.values()] == [0.75]
 
 
 @pytest.mark.parametrize(("loss", "is_champion"), [(0.25, True), (0.5, False)])

@@ -33,11 +33,10 @@ from zarathustra.core.project import ProjectStatus
 from zarathustra.core.types import ZERO_ADDRESS, ProjectId, SubmissionIndex
 from zarathustra.sdk.network.client import Client, open_client
 from zarathustra.sdk.network.config import Network, NetworkFile, load_network_file, save_network
-from zarathustra.sdk.network.polling import POLL_SECONDS, wait_for_project_open
+from zarathustra.sdk.network.polling import POLL_SECONDS, wait_for_outcome, wait_for_project_open
 from zarathustra.sdk.projects.folder import load_artefacts, load_terms
 from zarathustra.sdk.publishing.owner import publish_project
 from zarathustra.sdk.submissions.contributor import withdraw
-from zarathustra.sdk.submissions.extending import Extender
 from zarathustra.sdk.submissions.flow import enter
 from zarathustra.sdk.submissions.tickets import TicketFolder
 from zarathustra.sdk.templates.folders import create_project
@@ -48,6 +47,7 @@ from zarathustra.telemetry.log import configure_logging
 PASSWORD: Final = "development"  # noqa: S105  # its key protects nothing
 ATTEMPT_BLOCKS: Final = 600  # on a busy machine, the services need minutes to start
 OPEN_BLOCKS: Final = 30 * 24 * 3600  # at least 30 days
+PRICE: Final = "0.5 ETH"  # about a third of what the scripted model earns
 COMPOSE_STEPS: Final = """
 The network is running. Its website is at {portal}/projects/{project}
 To submit a better model, open a second terminal in this folder. It needs the command line: pip install .
@@ -130,22 +130,24 @@ async def publish_example(owner: Client, network: Network, *, attempt_blocks: in
 
 async def win_first_reward(contributor: Client, project_id: ProjectId) -> None:
     """Submit a model and collect its reward, unless a user has won first."""
-    if not await is_overtaken(contributor, project_id):
-        index = await find_submission(contributor, project_id) or await submit_model(contributor, project_id)
-        if not await is_overtaken(contributor, project_id):  # a user can also win while the model waits for its turn
+    index = await find_submission(contributor, project_id)
+    if index is None and not await has_winner(contributor, project_id):
+        index = await submit_model(contributor, project_id)
+    if index is not None:
+        outcome = (await wait_for_outcome(contributor.reader, project_id, index)).outcome
+        # A user can also win while the model waits for its turn.
+        if outcome is Outcome.IMPROVED or not await has_winner(contributor, project_id):
             await collect_reward(contributor, project_id, index)
             return
     print("Somebody else has won the first reward, so the scripted contributor stops.")
 
 
-async def is_overtaken(contributor: Client, project_id: ProjectId) -> bool:
-    """Return whether another account has won, and this one has not revealed a model."""
-    project = await contributor.reader.market.fetch_stored_project(project_id)
-    return project.champion_index != BASELINE_INDEX and await find_submission(contributor, project_id) is None
+async def has_winner(contributor: Client, project_id: ProjectId) -> bool:
+    return (await contributor.reader.market.fetch_stored_project(project_id)).champion_index != BASELINE_INDEX
 
 
 async def find_submission(contributor: Client, project_id: ProjectId) -> SubmissionIndex | None:
-    """Return the submission that an earlier run of this script committed and revealed, if any.
+    """Return the submission that an earlier run of this script committed and offered, if any.
 
     An unrevealed commitment is left to expire.
     """
@@ -164,9 +166,9 @@ async def submit_model(contributor: Client, project_id: ProjectId) -> Submission
     halved = {name: tensors[name] / 2 for name in ("y.weight", "y.bias")}
     with tempfile.TemporaryDirectory() as tickets:
         model = safetensors.numpy.save(tensors | halved)
-        entered = await enter(contributor, TicketFolder(Path(tickets)), project_id, model, force=True)
-    if (await contributor.reader.market.fetch_submission(project_id, entered.index)).parameters_cid:
-        print(f"A contributor offered submission {entered.index}. A performer evaluates it, and the attesters vote.")
+        folder = TicketFolder(Path(tickets))
+        entered = await enter(contributor, folder, project_id, model, force=True, min_reward=PRICE)
+    print(f"A contributor offered submission {entered.index}. A performer evaluates it, and the attesters vote.")
     return entered.index
 
 
@@ -176,7 +178,7 @@ async def collect_reward(contributor: Client, project_id: ProjectId, index: Subm
     Exits if the model did not win.
     """
     market = contributor.reader.market
-    submission = await Extender(contributor, project_id, index).wait_for_outcome()
+    submission = await wait_for_outcome(contributor.reader, project_id, index)
     if submission.outcome is not Outcome.IMPROVED:
         sys.exit(f"Submission {index} ended as {submission.outcome.name}. See the logs of performers and validators.")
     scores = (format_score(score) for score in (submission.champion_score, submission.challenger_score))

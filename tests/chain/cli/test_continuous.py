@@ -9,12 +9,13 @@ from dataclasses import replace
 import pytest
 
 from tests.kit.chain.market import ACCOUNTS, CONTRIBUTOR, IMPROVED, OWNER, Verdict
+from tests.kit.chain.winner_keys import certify_and_publish
 from tests.kit.command_line import fill_folder, open_api, run_command
 from tests.kit.line_project import EVALUATOR, GOAL, LINE_TERMS, MODEL, build_artefacts, build_model
 from tests.kit.portable_python import run_portably, unpack_client
 from zarathustra.formats.versions import OPT_IN_FORMATS
 from zarathustra.sdk.network.client import open_client
-from zarathustra.sdk.network.config import save_network
+from zarathustra.sdk.network.config import load_network, save_network
 from zarathustra.sdk.projects.folder import load_artefacts
 from zarathustra.sdk.publishing.owner import publish_project
 
@@ -75,7 +76,8 @@ async def won(run, market, tmp_path):
         (tmp_path / name).write_bytes(WINNER)
     await run("ada", "submission submit 2 saved --force")
     champion, challenger = map(build_artefacts().spec.measure.to_score, (1, GOAL / 100))
-    await market.certify(replace(IMPROVED, champion_score=champion, challenger_score=challenger))
+    verdict = replace(IMPROVED, champion_score=champion, challenger_score=challenger)
+    await certify_and_publish(market, load_network(tmp_path / "network.json"), verdict)
 
 
 @pytest.mark.usefixtures("won")

@@ -10,6 +10,7 @@ from markdown_it import MarkdownIt
 
 from devnet.example import load_artefacts
 from tests.kit.chain.market import ACCOUNTS, CONTRIBUTOR, IMPROVED, OWNER, Verdict
+from tests.kit.chain.winner_keys import certify_and_publish
 from tests.kit.command_line import fill_folder, run_command
 from tests.kit.line_project import LINE_TERMS, build_artefacts, build_model, compute_loss
 from zarathustra import load_predictor
@@ -36,10 +37,8 @@ class Market:
         (self.folder / "entry.safetensors").write_bytes(build_model(after))
         await run_command(self.folder, account, "submission", "submit", "2", "entry.safetensors", "--force")
         champion, challenger = map(build_artefacts().spec.measure.to_score, (before, after))
-        task = await self.market.open_task()
         verdict = replace(IMPROVED, champion_score=champion, challenger_score=challenger)
-        await self.market.post(await self.market.build_certificate(task, verdict))
-        return task.task_id
+        return (await certify_and_publish(self.market, self.network, verdict)).task_id
 
     async def export(self, project, *options, status=0):
         command = "project", "export", project, "hub", "--hugging-face", *options

@@ -30,6 +30,7 @@ from tests.kit.chain.market import (
     open_market,
 )
 from tests.kit.chain.quiet_chain import YEAR_BLOCKS, QuietChain, open_quiet_chain
+from tests.kit.chain.winner_keys import certify_and_publish
 from tests.kit.gateway_files import FakePeers, MemoryBlocks
 from tests.kit.prediction_files import make_solution, write_data
 from tests.kit.relayer import RunningRelayer, run_relayer
@@ -47,7 +48,7 @@ from zarathustra.formats.versions import OPT_IN_FORMATS
 from zarathustra.sdk.administration.private_network import PRESET
 from zarathustra.sdk.evaluation.holdout import score_test_set
 from zarathustra.sdk.network.client import open_client
-from zarathustra.sdk.network.config import PROCESSOR_ENGINES, NetworkFile, save_network
+from zarathustra.sdk.network.config import PROCESSOR_ENGINES, NetworkFile, load_network, save_network
 from zarathustra.sdk.projects.terms import set_terms
 from zarathustra.sdk.publishing.folders import load_project
 from zarathustra.signing.keystore import KeystoreCost, save_ecdsa_keystore
@@ -133,7 +134,7 @@ async def open_projects(lab):
         model = build_random_parameters(terms.with_name("architecture.json").read_bytes(), seed=seed)
         (folder / f"{seed}.safetensors").write_bytes(model)
     await lab.type("contributor", "submission submit 2 1.safetensors --force")
-    await market.certify(IMPROVED)
+    await certify_and_publish(market, load_network(Path("network.json")), IMPROVED)
     await lab.type("host", "project announce 1 Welcome", "project invite 1 --names roster.csv --output links.csv")
     await lab.type("ada", f"submission submit 1 first.csv --join {pd.read_csv('links.csv').code[0]}")
 
@@ -185,7 +186,7 @@ async def finish_class(lab):
 async def finish_continuous_project(lab):
     await lab.type("contributor", "project show 2", "project pull 2 pulled", "submission quote 2")
     await lab.type("contributor", "submission submit 2 2.safetensors --force")
-    await lab.contest.market.certify(IMPROVED)
+    await certify_and_publish(lab.contest.market, load_network(Path("network.json")), IMPROVED)
     await lab.type("contributor", "submission show 2 1", "submission watch 2 2", "submission resume")
     assert (await lab.type("contributor", "submission list")).count("IMPROVED") == 2
     await lab.type("contributor", "account show", "account withdraw", "account history")

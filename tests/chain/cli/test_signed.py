@@ -10,6 +10,8 @@ import pytest_asyncio
 from devnet.parts.anvil import Anvil
 from tests.kit.chain.accounts import TERMS
 from tests.kit.chain.market import ACCOUNTS, CONTRIBUTOR, IMPROVED, OWNER, TestMarket
+from tests.kit.chain.releases import on_unsealed_contracts
+from tests.kit.chain.winner_keys import certify_and_publish
 from tests.kit.command_line import fill_folder, run_command
 from zarathustra.chain.contracts import COIN
 from zarathustra.chain.deployments.addresses import format_address
@@ -48,6 +50,18 @@ async def shell(anvil: Anvil, market: TestMarket, tmp_path: Path) -> AsyncIterat
         yield Shell(market, tmp_path)
 
 
+async def test_sealed_entry_is_paid_and_offered_by_another_account(shell: Shell) -> None:
+    payer = format_address(compute_address(PAYER))
+    signing = "submission", "sign-entry", "1", "model.safetensors", payer, "entry", "--force", "--min-reward", "1 ETH"
+    await shell.run("author", *signing)
+    assert (shell.folder / "model.safetensors").read_bytes()[-64:] not in (shell.folder / "entry").read_bytes()
+    assert "submission 1 of project 1" in await shell.run("payer", "submission", "pay-entry", "entry")
+    await certify_and_publish(shell.market, load_network(shell.folder / "network.json"), IMPROVED)
+    reward = await shell.market.reader.fetch_withheld(PROJECT, FIRST)
+    assert (reward.status, reward.reward) == (RewardStatus.WITHHELD, TERMS.max_reward)
+
+
+@on_unsealed_contracts
 async def test_signed_submission_is_paid_and_revealed_by_another_account(shell: Shell) -> None:
     payer, author = (format_address(compute_address(key)) for key in (PAYER, AUTHOR))
     await shell.run("author", "submission", "sign-entry", "1", "model.safetensors", payer, "entry.json", "--force")

@@ -14,6 +14,7 @@ from services.relayer import win_notes
 from tests.chain.cli.test_continuous import run  # noqa: F401  a fixture
 from tests.chain.sdk.submissions.test_full_queue import Queue
 from tests.kit.chain.market import ACCOUNTS, CONTRIBUTOR, ETHER, IMPROVED, OWNER, Verdict
+from tests.kit.chain.winner_keys import certify_and_publish
 from tests.kit.command_line import open_api, run_command
 from tests.kit.line_project import GOAL, LINE_TERMS, build_artefacts, build_model, build_successor
 from tests.kit.portal.relayer import serve_relayer
@@ -57,10 +58,9 @@ class World:
     async def win(self):
         champion, challenger, proven = map(build_artefacts().spec.measure.to_score, (1, 0.5, 0.6))
         await until(self.market.tasks.fetch_open_tasks)
-        task = await self.market.open_task()
         scores = {"champion_score": champion, "challenger_score": challenger, "gain_lower_bound": proven - champion}
-        await self.market.certify(replace(IMPROVED, **scores))
-        return task.task_id
+        network = load_network_file(self.folder / "network.json").network
+        return (await certify_and_publish(self.market, network, replace(IMPROVED, **scores))).task_id
 
 
 @pytest.fixture

@@ -4,7 +4,7 @@ import pytest
 
 from devnet import contributor as script
 from tests.kit.chain.accounts import open_account, publish
-from tests.kit.chain.market import ACCOUNTS, CONTRIBUTOR, IMPROVED, OWNER
+from tests.kit.chain.market import ACCOUNTS, CONTRIBUTOR, IMPROVED, OWNER, WORSE
 from tests.kit.scoring.artefacts import square_parameters
 from tests.kit.waiting import within
 from zarathustra.sdk.submissions.contributor import commit, create_ticket, reveal
@@ -20,13 +20,15 @@ async def test_overtaken_script_ends_without_an_error(market, monkeypatch, capsy
     ticket = await create_ticket(user, project_id, cid)
     await reveal(user, ticket, await commit(user, ticket))
 
-    async def commit_and_be_overtaken(*_):
-        index = await commit(scripted, await create_ticket(scripted, project_id, cid))
+    async def offer_and_be_overtaken(*_):
+        sealed = await market.commit_and_offer(project_id, square_parameters(noise=0.5))
         await market.certify(IMPROVED)
-        return index
+        await market.owner_market.advance(project_id, 1)
+        await market.certify(WORSE)
+        return sealed.index
 
     if is_queued:
-        monkeypatch.setattr(script, "submit_model", commit_and_be_overtaken)
+        monkeypatch.setattr(script, "submit_model", offer_and_be_overtaken)
     else:
         await market.certify(IMPROVED)
     await within(script.win_first_reward(scripted, project_id))

@@ -23,6 +23,7 @@ from zarathustra.sdk.network.polling import wait_for_outcome, wait_for_project_o
 from zarathustra.sdk.projects.folder import ARCHITECTURE, load_artefacts, load_terms
 from zarathustra.sdk.publishing.owner import publish_project
 from zarathustra.sdk.submissions.converting import convert_model
+from zarathustra.sdk.submissions.winner_key import KeyPublisher
 from zarathustra.sdk.training.starter_kit import pull_project
 
 # The input of each training script: the architecture file, or the whole project folder.
@@ -97,6 +98,7 @@ async def enter(devnet: Devnet, project_id, terms, parameters: Path) -> Outcome:
         index = await submit(contributor, project_id, parameters)
         outcome = (await wait_for_outcome(contributor.reader, project_id, index)).outcome
         if outcome is Outcome.IMPROVED:
+            await KeyPublisher(contributor, project_id, index, key=None).wait()
             assert await withdraw_credit(contributor, terms.token, contributor.address) > terms.bond
         return outcome
 

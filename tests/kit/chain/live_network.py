@@ -12,15 +12,12 @@ from pathlib import Path
 from threading import Event, Thread
 
 from tests.kit.chain.market import IMPROVED, Verdict, deploy_record, open_market
-from tests.kit.chain.winner_keys import publish_winners_key
+from tests.kit.chain.winner_keys import certify_and_publish
 from tests.kit.store.stores import serve_store
 from tests.kit.waiting import DEADLINE_S
 from zarathustra.chain.nodes.rpc import HttpRpc
 from zarathustra.chain.reader import ChainTaskReader
-from zarathustra.core.limits import MAX_ARTEFACT_BYTES
 from zarathustra.sdk.network.config import PROCESSOR_ENGINES, NetworkFile
-from zarathustra.store.endpoints import list_endpoints
-from zarathustra.store.fetch import Fetcher
 
 POLL_SECONDS = 0.05
 
@@ -40,18 +37,15 @@ def run_network(url: str, folder: Path) -> Iterator[NetworkFile]:
 
 
 async def _run(url: str, folder: Path, started: "Future[NetworkFile]", stop: Event) -> None:
-    async with serve_store(folder) as store_url, HttpRpc([url]) as rpc, Fetcher(list_endpoints(store_url, ())) as store:
+    async with serve_store(folder) as store_url, HttpRpc([url]) as rpc:
         record = await deploy_record(rpc)
         market = open_market(rpc, record)
         await market.register_operators()
-        started.set_result(NetworkFile((url,), store_url, record, engines=PROCESSOR_ENGINES))
+        started.set_result(file := NetworkFile((url,), store_url, record, engines=PROCESSOR_ENGINES))
 
         reader = ChainTaskReader(rpc, record.deployment)
         while not stop.is_set():
             for task_id in await reader.fetch_open_tasks():
                 task = await reader.fetch_task(task_id)
-                await market.certify(IMPROVED if task.submission_index else Verdict())
-                if await market.reader.fetch_offer(task.project_id, task.submission_index):
-                    file = await store.fetch(task.input.challenger_cid, max_bytes=MAX_ARTEFACT_BYTES)
-                    await publish_winners_key(market, task, file)
+                await certify_and_publish(market, file.network, IMPROVED if task.submission_index else Verdict())
             await asyncio.sleep(POLL_SECONDS)

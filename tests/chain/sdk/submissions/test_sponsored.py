@@ -82,10 +82,12 @@ async def test_author_without_eth_gets_the_reward_and_the_payer_gets_the_bond(sc
 
 async def test_contract_author_validates_the_entry_signature_itself(scene: Scene) -> None:
     await scene.market.rpc.call("anvil_setCode", format_data(WALLET), ACCEPTS_ALL)
-    ticket = replace(await scene.prepare(), contributor=WALLET, seal=None)
+    prepared = await scene.prepare()
+    ticket = replace(prepared, contributor=WALLET, seal=None)
     index = await pay_entry(scene.payer, build_entry(ticket, scene.payer.address, signature=b"whatever"))
     await send_reveal(scene.payer, SignedReveal(ticket, index, b"whatever"))  # type: ignore[arg-type]
     await scene.market.certify(IMPROVED)
+    await scene.payer.market.publish_key(scene.project_id, index, prepared.key)
     assert await scene.payer.reader.market.fetch_credit(WALLET, COIN) == TERMS.max_reward
 
 

@@ -33,7 +33,7 @@ TICKET = Ticket(
     salt=b"\x33" * 32,
     drawn_at=BlockNumber(99),
 )
-SEAL = Seal(TICKET.parameters_cid, b"K" * 32, Recipients(1, (b"\x55" * 32,)))
+SEAL = Seal(TICKET.parameters_cid, b"secret!!" * 4, Recipients(1, (b"\x55" * 32,)))
 
 
 def list_open(folder: TicketFolder, ticket: Ticket = TICKET) -> list[Ticket]:
@@ -54,7 +54,7 @@ def test_sealed_ticket_for_the_largest_operator_set_round_trips_and_hides_its_ke
     recipients = Recipients(3, tuple(bytes([number]) * 32 for number in range(MAX_OPERATORS)))
     ticket = replace(TICKET, seal=replace(SEAL, recipients=recipients)).with_price(2**96 - 1)
     assert load_ticket(TicketFolder(tmp_path).create(ticket)) == ticket
-    assert "KKK" not in repr(ticket)
+    assert "secret" not in repr(ticket)
 
 
 @pytest.mark.parametrize(
@@ -150,7 +150,7 @@ def changed(**changes: object) -> str:
         ("[" * 100_000, "JSON"),
         ("[]", "ticket/1"),
         ("{}", "ticket/1"),
-        (changed(format="ticket/2"), "ticket/1"),
+        (changed(format="ticket/3"), "ticket/1"),
         (changed(project_id=-1), "project_id"),
         (changed(project_id=True), "project_id"),
         (changed(project_id=1.0), "project_id"),

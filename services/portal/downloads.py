@@ -1,6 +1,6 @@
 """File downloads: a project's files, instructions, calendar and badge, the network file, and verdicts' receipts."""
 
-from collections.abc import Callable, Mapping
+from collections.abc import AsyncIterator, Callable, Mapping
 from contextlib import suppress
 from typing import Final
 
@@ -20,6 +20,7 @@ from services.portal.projection.reads import queries
 from services.portal.projection.reads.story import VerdictLocation, find_verdict
 from services.portal.relayers import Relayers
 from services.portal.schemas import Project
+from services.portal.sealed_models import open_pieces, require_champion_key, require_key
 from services.portal.settings import Settings
 from zarathustra.chain.deployments.deployment import DeploymentRecord
 from zarathustra.chain.nodes.headers import fetch_seed_header
@@ -36,12 +37,13 @@ from zarathustra.formats.limits import MAX_REPORT_BYTES
 from zarathustra.formats.metadata import MAX_BYTES, Metadata, restore_terms
 from zarathustra.formats.named_file import find_named_cid
 from zarathustra.formats.receipt import Receipt, encode_receipt
+from zarathustra.formats.sealed_model import MAX_OVERHEAD_BYTES
 from zarathustra.runtime.rate_limits.per_client import ConcurrencyLimiter, RateLimiter, name_client
 from zarathustra.store.cid import parse_cid
 from zarathustra.store.port import ArtefactSource
 from zarathustra.store.unixfs import Walk
 
-MAX_FILE_BYTES: Final = 288 * 1024 * 1024  # the largest file that gateways take
+MAX_FILE_BYTES: Final = 288 * 1024 * 1024 + MAX_OVERHEAD_BYTES  # the largest file that gateways take
 MAX_FILES: Final = 4  # concurrent downloads per client
 MAX_RECEIPTS: Final = 500  # cached, because each one uses up requests of the RPC provider's quota
 NEW_RECEIPTS: Final = 30  # per client and minute, because failed receipts are not cached
@@ -167,7 +169,8 @@ class Downloads:
             if name == "metadata.json" and project.metadata_cid != project.published_metadata_cid:
                 return respond(request, await self._fetch_edited_metadata(project), BINARY)
             cid = await self._find_file(project, name)
-            return await self._send_attachment(request, cid, name)
+            key = require_champion_key(project) if name == "champion.safetensors" else None
+            return await self._send_attachment(request, cid, name, key)
 
     async def on_champion(self, request: web.Request) -> web.StreamResponse:
         """Serve the weights of the baseline or of a winner. Anybody could host files here as losing submissions."""
@@ -175,35 +178,43 @@ class Downloads:
         project_id, index = asked.get_number("project"), asked.get_number("submission")
         async with self._database.read() as connection:
             champions = await queries.list_champions(connection, project_id)
-        cid = next((champion.parameters_cid for champion in champions if champion.index == index), None)
-        if cid is None:
+        champion = next((champion for champion in champions if champion.index == index), None)
+        if champion is None or champion.parameters_cid is None:
             raise Invalid(Reason.NOT_FOUND, "this submission is not one of the project's champions")
+        key, name = require_key(champion), f"champion-{project_id}-{index}.safetensors"
         with self._places.hold(name_client(request, self._settings.client_address_header)):
-            return await self._send_attachment(request, cid, f"champion-{project_id}-{index}.safetensors")
+            return await self._send_attachment(request, champion.parameters_cid, name, key)
 
-    async def _send_attachment(self, request: web.Request, cid: str, name: str) -> web.StreamResponse:
+    async def _send_attachment(
+        self, request: web.Request, cid: str, name: str, key: bytes | None = None
+    ) -> web.StreamResponse:
+        """Send a file, or the model inside it if `key` opens it."""
         size = await self._artefacts.prepare(cid, max_bytes=MAX_FILE_BYTES)
         if is_known(request, cid):
             return web.Response(status=304, headers=build_cache_headers(cid))
+        pieces = self._read_pieces(cid)
+        if key is not None:
+            size, pieces = await open_pieces(pieces, key, size)
         response = web.StreamResponse(headers={**HEADERS, **build_cache_headers(cid)})
         response.headers["Content-Disposition"] = f'attachment; filename="{name}"'
         response.content_type, response.content_length = BINARY, size
         await response.prepare(request)
         if request.method != "HEAD":
-            await self._send_file(response, cid)
+            try:
+                async for piece in pieces:
+                    await response.write(piece)
+            except (ConnectionError, Invalid, Retry):
+                response.force_close()  # the headers are sent, so only the short body can signal the error
         return response
 
-    async def _send_file(self, response: web.StreamResponse, cid: str) -> None:
+    async def _read_pieces(self, cid: str) -> AsyncIterator[bytes]:
         walk = Walk(parse_cid(cid), max_bytes=MAX_FILE_BYTES)
         left = [walk.root]
-        try:
-            while left:
-                position = left.pop()
-                opened = walk.open(position, await self._artefacts.fetch_block(position.block_id))
-                await response.write(opened.data)
-                left += reversed(opened.children)
-        except (ConnectionError, Invalid, Retry):
-            response.force_close()  # the headers are sent, so only the short body can signal the error
+        while left:
+            position = left.pop()
+            opened = walk.open(position, await self._artefacts.fetch_block(position.block_id))
+            yield opened.data
+            left += reversed(opened.children)
 
     async def _fetch_edited_metadata(self, project: Project) -> bytes:
         """Return a project's latest metadata file, with the terms that it was published with."""

@@ -54,6 +54,7 @@ class Pages:
             install_command=lambda url, extra: f"pip install {build_requirement(url + WHEEL_PATH, extra)}",
             funding=explain_funding(deployment.chain_id, is_private=downloads.settings.private_network),
             periods=downloads.briefs.periods,
+            is_sealed=lambda one: one.is_sealed(deployment.get_release(one.project_id)),
             promise_of=lambda one: describe_promise(one, deployment.get_release(one.project_id)),
         )
         self._server = PageServer(database, bodies, self.renderer, downloads.find_url)

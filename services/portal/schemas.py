@@ -10,6 +10,7 @@ from typing import Annotated, Any, Generic, TypeVar
 
 from msgspec import Meta
 
+from zarathustra.chain.contract_releases import Release
 from zarathustra.core.competition import CHECKED_VERSION
 from zarathustra.core.project import RewardRule
 from zarathustra.core.rewards import Ledger, RewardSchedule
@@ -169,7 +170,7 @@ class Submission:
     outcome: Annotated[str | None, Meta(description="Once it is final: IMPROVED, NOT_IMPROVED, WORSE, INVALID, …")]
     committed_at: datetime
     settled_at: datetime | None = None
-    parameters_cid: CidText | None = None
+    parameters_cid: Annotated[CidText | None, Meta(description="Of the encrypted file, if the model is sealed.")] = None
     champion_score: Annotated[Score | None, Meta(description="The champion's score on the same data.")] = None
     challenger_score: Score | None = None
     gain_lower_bound: Annotated[
@@ -180,13 +181,15 @@ class Submission:
         ),
     ] = None
     reward: Amount | None = None
-    reward_status: Annotated[str | None, Meta(description="WITHHELD, DISPUTED, PAID or RETURNED.")] = None
+    reward_status: Annotated[str | None, Meta(description="AWAITING_KEY, WITHHELD, DISPUTED, PAID or RETURNED.")] = None
     committed_block: Block | None = None
     reveal_until: Annotated[
         Block | None, Meta(description="The last block for the reveal; null until the reveal period starts.")
     ] = None
     payer: Annotated[Account | None, Meta(description="Who paid the bond, if not the entry's author.")] = None
-    reward_until: Annotated[Block | None, Meta(description="Until when a withheld reward can be disputed.")] = None
+    reward_until: Annotated[
+        Block | None, Meta(description="Until when a withheld reward can be disputed, or a win waits for its key.")
+    ] = None
     bond_returned: Annotated[
         Amount | None, Meta(description="The refunded part of the bond; null if none, or if not reported.")
     ] = None
@@ -198,6 +201,16 @@ class Submission:
     is_check: Annotated[
         bool, Meta(description="Whether it scores the baseline on the released test set. Lists leave checks out.")
     ] = False
+    price: Annotated[
+        Amount | None, Meta(description="The lowest reward for which a sealed model wins; null for a plain model.")
+    ] = None
+    key: Annotated[Hash | None, Meta(description="Decrypts a sealed model. It is published only after a win.")] = None
+    is_undone: Annotated[bool, Meta(description="Whether its win was undone, because a key was not published.")] = False
+
+    @property
+    def is_secret(self) -> bool:
+        """Whether only operators can read the model."""
+        return self.price is not None and self.key is None
 
 
 @dataclass(frozen=True)
@@ -480,6 +493,14 @@ class Project:
         int, Meta(description="How many more rewards the project can pay, even if each is the maximum.")
     ] = 0
     withheld: Annotated[Amount, Meta(description="The total of rewards that can still be disputed.")] = "0"
+    champion_key: Annotated[Hash | None, Meta(description="Decrypts the file `champion_cid`, if that is sealed.")] = (
+        None
+    )
+    is_champion_secret: Annotated[bool, Meta(description="Whether a new champion still waits for its key.")] = False
+
+    def is_sealed(self, release: Release) -> bool:
+        """Return whether the project takes sealed models, given the release of its market."""
+        return release.seals_models and self.gate is None
 
     @property
     def predecessor(self) -> int | None:

@@ -6,10 +6,11 @@ A token contract is untrusted. If its symbol could mislead, such as "ETH", pages
 from decimal import Decimal
 from typing import Final
 
-from services.portal.schemas import Token
+from services.portal.schemas import Project, Token
 from zarathustra.chain.deployments.addresses import format_address, parse_address
 from zarathustra.chain.token_reader import TokenReader
 from zarathustra.core.errors import Retry
+from zarathustra.core.formatting import amounts
 from zarathustra.core.formatting.amounts import ETH
 from zarathustra.core.reasons import Reason
 
@@ -24,6 +25,16 @@ async def fetch_token(tokens: TokenReader, address: str) -> Token:
     if not token.symbol:
         raise Retry(Reason.UNAVAILABLE, "the token has no symbol that can be shown", token=address)
     return Token(token.symbol, token.decimals)
+
+
+def get_token(project: Project) -> amounts.Token:
+    """Return a project's token in the form that the library's sentences take."""
+    address = parse_address(project.token)
+    if address == ETH.address:
+        return ETH
+    return (
+        amounts.Token(address, project.unit.symbol, project.unit.decimals) if project.unit else amounts.Token(address)
+    )
 
 
 def format_token_amount(amount: str | int | None, token: str = COIN, unit: Token | None = None) -> str:

@@ -32,6 +32,7 @@ from services.portal.projection.database import Database, open_database
 from services.portal.projection.follow import TOPICS, Follower, read_offsets
 from services.portal.projection.tables import USAGE
 from services.portal.relayers import Relayers
+from services.portal.sealed_models import RecipientList
 from services.portal.settings import Settings
 from services.portal.status.monitor import StatusMonitor
 from services.portal.takedown import AllowedFiles, Takedowns
@@ -40,6 +41,7 @@ from zarathustra.bus.kafka.member import KafkaConsumer
 from zarathustra.bus.port import Consumer
 from zarathustra.chain.deployments.deployment import DeploymentRecord, load_record
 from zarathustra.chain.nodes.rpc import Rpc
+from zarathustra.chain.operator_keys import OperatorKeysReader
 from zarathustra.chain.port import Deployment
 from zarathustra.chain.token_reader import TokenReader
 from zarathustra.core.types import ZERO_ADDRESS
@@ -139,7 +141,7 @@ def build_portal(
     pages = Pages(database, bodies, deployment, agreement, downloads, restaking=restaking, has_gateways=bool(gateways))
     deposits = DepositStops(rpc, deployment, runtime, announce)
     monitor = StatusMonitor(settings, deployment, database, rpc, relayers, runtime, bodies.clear)
-    pages.renderer.share(monitor=monitor)
+    pages.renderer.share(monitor=monitor, can_seal=rpc is not None)
     pages.renderer.share(relayers=relayers, deposits=deposits)
     rate_limiter, streams = RateLimiter(settings.requests_per_minute), ConcurrencyLimiter(MAX_STREAMS)
 
@@ -167,6 +169,8 @@ def build_portal(
         *gateways,
         *Manual(downloads.find_url).build_routes(),
     ]
+    if rpc and deployment.operator_keys:
+        files.append(RecipientList(database, OperatorKeysReader(rpc, deployment)).build_route())
     files.append(EntryTemplates(database, artefacts).build_route())
     return Portal(
         jobs={

@@ -136,6 +136,36 @@ def open_model(file: bytes, key: bytes) -> bytes:
     raise _build_damage_error()
 
 
+class StreamOpener:
+    """Decrypts a winner's file piece by piece, so that a server needs no memory for the whole model.
+
+    `head` is at least the file's first `MAX_OVERHEAD_BYTES`, or all of it. Unlike `open_model`, this checks no copies.
+    """
+
+    def __init__(self, head: bytes, key: bytes, file_size: int) -> None:
+        from Crypto.Cipher import ChaCha20_Poly1305  # PyNaCl decrypts only whole messages
+
+        self._start, self._end = read_header(head).size, file_size - TAG_BYTES
+        self._position, self._tag = 0, b""
+        self._cipher = ChaCha20_Poly1305.new(key=key, nonce=NONCE)
+        self._cipher.update(head[: _LABEL.size])
+        self.model_size = self._end - self._start
+
+    def decrypt(self, piece: bytes) -> bytes:
+        """Return the model's bytes in the file's next piece. They are unauthenticated until `verify` has returned."""
+        start, end = (max(0, bound - self._position) for bound in (self._start, self._end))
+        self._position += len(piece)
+        self._tag += piece[end:]
+        return self._cipher.decrypt(piece[start:end])
+
+    def verify(self) -> None:
+        """Raise Invalid(BAD_SEAL) unless the pieces were the whole file, and the key was its own."""
+        try:
+            self._cipher.verify(self._tag)
+        except ValueError as error:
+            raise _build_damage_error() from error
+
+
 def _build_header(key: bytes, seller: Seller, recipients: Recipients) -> bytes:
     validate_length("a model's key", key, KEY_BYTES)
     validate_range("the number of recipients", len(recipients.keys), 1, MAX_OPERATORS)

@@ -14,6 +14,7 @@ import msgspec
 from services.portal.api.cache import SingleFlightCache
 from services.portal.derived.schema import REJECTED, Job, Output
 from services.portal.schemas import Project
+from services.portal.sealed_models import require_champion_key
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.limits import MAX_DATA_BYTES
 from zarathustra.core.reasons import Reason
@@ -23,6 +24,7 @@ from zarathustra.formats.metadata import DatasetInfo
 from zarathustra.formats.named_file import find_named_cid
 from zarathustra.formats.preprocessing import MAX_BYTES as MAX_PREPROCESSING_BYTES
 from zarathustra.formats.preprocessing.attachments import DATA_ARCHIVE, SAMPLE_SUBMISSION, SENTENCE_TABLE
+from zarathustra.formats.sealed_model import open_model
 from zarathustra.runtime.rate_limits.fair_semaphore import FairSemaphore
 from zarathustra.runtime.rate_limits.per_client import ConcurrencyLimiter, name_site
 from zarathustra.store.port import ArtefactSource
@@ -63,6 +65,7 @@ class _Request:
     dataset: DatasetInfo
     attachment_cid: str | None = None
     sample_cid: str | None = None
+    model_key: bytes | None = None
 
 
 class Runner:
@@ -101,6 +104,7 @@ class Runner:
             project.about.dataset if project.about else DatasetInfo(),
             attached.get(DATA_ARCHIVE) or attached.get(SENTENCE_TABLE),
             attached.get(SAMPLE_SUBMISSION),
+            require_champion_key(project) if output is Output.ONNX else None,
         )
         cache = self._previews if output is Output.PREVIEW else self._files
         return await cache.get(request, partial(self._compute, request, client))
@@ -149,6 +153,8 @@ class Runner:
 
     async def _fetch_job(self, request: _Request, files: Mapping[str, tuple[str, int]]) -> bytes:
         contents = {name: await self._artefacts.fetch(cid, max_bytes=size) for name, (cid, size) in files.items()}
+        if request.model_key is not None:
+            contents["content"] = await asyncio.to_thread(open_model, contents["content"], request.model_key)
         contents.setdefault("preprocessing", request.recovered)
         job = Job(request.output, is_approximate=bool(request.recovered), dataset=request.dataset, **contents)
         return msgspec.msgpack.encode(job)

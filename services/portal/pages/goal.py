@@ -4,8 +4,7 @@ from dataclasses import dataclass
 
 from services.portal.pages.metric import format_significant
 from services.portal.schemas import Project
-from zarathustra.chain.deployments.addresses import parse_address
-from zarathustra.core.formatting.amounts import ETH, Token
+from services.portal.tokens import get_token
 from zarathustra.core.project import RewardRule
 from zarathustra.formats.cap_texts import describe_cap
 from zarathustra.formats.gain_texts import (
@@ -52,10 +51,3 @@ def find_goal(project: Project) -> Goal | None:
         step=step,
         invitation=invitation,
     )
-
-
-def get_token(project: Project) -> Token:
-    address = parse_address(project.token)
-    if address == ETH.address:
-        return ETH
-    return Token(address, project.unit.symbol, project.unit.decimals) if project.unit else Token(address)

@@ -4,12 +4,11 @@ from dataclasses import dataclass, replace
 from math import asinh
 from typing import Final
 
-from services.portal.pages.goal import get_token
 from services.portal.pages.metric import Metric, find_metric
 from services.portal.pages.plot import ON_CHAIN, Mark
-from services.portal.projection.reads.story import explain_submission
+from services.portal.projection.reads.story import explain_refusal, explain_submission
 from services.portal.schemas import Claim, Project, Submission, SubmissionStory, Terms
-from services.portal.tokens import format_token_amount
+from services.portal.tokens import format_token_amount, get_token
 from zarathustra.core.project import RewardRule
 from zarathustra.formats.cap_texts import explain_reduction
 from zarathustra.formats.gain_texts import explain_miss
@@ -31,7 +30,7 @@ class VerdictDiagram:
     low: Mark
     middle: float
     high: Mark
-    is_bond_at_risk: bool = True  # false for a true claim, where the zone below `loses` only means no prize
+    is_bond_at_risk: bool = True  # false for a true claim or an offer, where the zone below `loses` only means no prize
 
 
 def build_verdict(
@@ -46,9 +45,9 @@ def build_verdict(
     bound = submission.gain_lower_bound
     if submission.challenger_score is None or submission.champion_score is None or bound is None:
         return None
-    is_capped = terms.rewards.reward_rule is RewardRule.CAPPED
-    if is_capped and submission.outcome == "NOT_IMPROVED" and bound >= terms.min_gain:
-        return None  # the cap decided, and the diagram would show a win
+    has_limit = terms.rewards.reward_rule is RewardRule.CAPPED or submission.price is not None
+    if has_limit and submission.outcome == "NOT_IMPROVED" and bound >= terms.min_gain:
+        return None  # the cap or the price decided, and the diagram would show a win
     gain = submission.challenger_score - submission.champion_score
     unit = max(terms.min_gain, terms.worse_tolerance, claimed or 1)
     low, high = bound, 2 * gain - bound
@@ -69,8 +68,9 @@ def build_verdict(
     def build_mark(value: int) -> Mark:
         return Mark(to_x(value), format_signed(value, metric))
 
+    is_bond_at_risk = not is_true_claim and submission.price is None
     interval = build_mark(low), to_x(gain), build_mark(high)
-    return VerdictDiagram(width, build_mark(loses), to_x(0), build_mark(wins), *interval, not is_true_claim)
+    return VerdictDiagram(width, build_mark(loses), to_x(0), build_mark(wins), *interval, is_bond_at_risk)
 
 
 def format_signed(gain: int, metric: Metric = ON_CHAIN) -> str:
@@ -83,6 +83,10 @@ def describe_verdict(story: SubmissionStory, project: Project) -> str:
     one, metric = story.submission, find_metric(project)
     if one.is_check:
         return explain_submission(one)
+    if one.is_undone:
+        return "The entry's win was undone, because a key was not published in time."
+    if refusal := explain_refusal(one, project):
+        return refusal
     if one.reward_status == "RETURNED":
         return "A dispute overturned the verdict that this entry had won."
     if one.outcome is None:
@@ -134,7 +138,7 @@ def _describe_outcome(one: Submission, project: Project, metric: Metric) -> str:
             limit = metric.shortfall(project.terms.worse_tolerance)
             return f"The model's {metric.name} is worse than the champion's by more than {limit}, so {cost}."
         case "INVALID":
-            return "The operators could not score this model, so the bond is lost."
+            return f"The operators could not score this model, so {cost}."
         case "UNREVEALED":
             return f"The model was not revealed, so {cost}."
         case "UNAVAILABLE":

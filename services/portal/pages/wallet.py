@@ -135,6 +135,7 @@ class WalletPages:
                 "address": format_address(market.address),
                 "holdout": holdout and format_address(holdout.address),
                 "revealsInTurn": release.reveals_in_turn,
+                "sealsModels": release.seals_models,
                 "hasGuarantees": release.has_guarantees,
                 "hasPayerClaims": release.has_payer_claims,
                 "triesEcdsaFirst": release.tries_ecdsa_first,

@@ -20,19 +20,21 @@ from services.portal.schemas import (
     Hash,
     Project,
     Submission,
+    Terms,
     Token,
 )
+from services.portal.tokens import get_token
 from zarathustra.chain.contract_releases import Release
 from zarathustra.chain.deployments.addresses import parse_address
 from zarathustra.core.competition import Phase, is_claim_running_out
 from zarathustra.core.competition.duties import Duty, Role, Step, list_duties
 from zarathustra.core.events import TaskOpened
-from zarathustra.core.formatting import amounts
-from zarathustra.core.project import FREE_TASKS, ProjectStatus, SubmissionStatus
+from zarathustra.core.project import FREE_TASKS, KEY_BLOCKS, ProjectStatus, SubmissionStatus
 from zarathustra.core.types import ZERO_ADDRESS
 
 RESUME: Final = "zarathustra submission resume --wait"
 IF_LEFT: Final = "If you left it with a relayer, that does this for you."
+KEY_PATIENCE_BLOCKS: Final = 64  # two epochs: a key must not be sent for a win that a reorg can still remove
 UNBLOCK: Final = "Operators normally record that within minutes, but you can also do it yourself."
 
 
@@ -43,6 +45,8 @@ class ActionKind(StrEnum):
     """
 
     REVEAL = "REVEAL"
+    OFFER = "OFFER"
+    PUBLISH_KEY = "PUBLISH_KEY"
     FORFEIT = "FORFEIT"
     CANCEL = "CANCEL"
     EXTEND = "EXTEND"
@@ -103,6 +107,8 @@ def list_pending_actions(project: Project, submission: Submission, queue: QueueS
     """Return the to-do items for a contributor's submission that has no final result yet."""
     if submission.status == SubmissionStatus.COMMITTED.name:
         found = list(_list_reveal_actions(project, submission, queue, release))
+    elif submission.is_secret:
+        found = []  # an expiry leaves the model secret, so it can simply be submitted again
     elif project.competition and project.competition.has_check:
         text = (
             "Operators have given no verdict for days. Prepay another evaluation: a claim that runs out of them loses "
@@ -133,6 +139,9 @@ def _list_reveal_actions(
     elif _is_unpayable(project, release):
         text = "The project can no longer pay for this submission. Cancel it to get the whole bond back."
         yield _build_action(ActionKind.CANCEL, project, text, RESUME, amount=terms.bond)
+    elif project.is_sealed(release):
+        text, block = "Offer the entry in time, or you lose one fee.", find_offer_deadline(submission, terms)
+        yield _build_action(ActionKind.OFFER, project, text, RESUME, amount=terms.fee, block=block)
     elif queue.ahead:
         yield replace(reveal, text=f"It is waiting for its turn, with {queue.ahead} ahead. {text}", is_due=False)
     else:
@@ -140,6 +149,11 @@ def _list_reveal_actions(
         if queue.is_overtaken and release.protects_contributors and submission.claim_number is None:
             text = "There is a new champion since you paid the bond. Instead of revealing, you can give up for one fee."
             yield replace(reveal, kind=ActionKind.FORFEIT, text=text, amount=str(int(terms.bond) - int(terms.fee)))
+
+
+def find_offer_deadline(submission: Submission, terms: Terms) -> int:
+    """Return the last block for an offer. Its time runs from the commit, and the head of the queue gets a few more."""
+    return submission.reveal_until or (submission.committed_block or 0) + terms.reveal_blocks
 
 
 def _is_unpayable(project: Project, release: Release) -> bool:
@@ -191,6 +205,18 @@ def build_reward_action(project: Project, submission: Submission, head: int) -> 
         ActionKind.RELEASE_REWARD, project, text, "", is_due=is_due, block=block, amount=submission.reward
     )
     return replace(action, submission_index=submission.index, claim_number=submission.claim_number)
+
+
+def build_key_action(project: Project, submission: Submission, head: int) -> Action:
+    """Build the to-do item for a win that waits for its key. It is due only once operators have failed to send that."""
+    is_due = head >= (submission.reward_until or 0) - KEY_BLOCKS + KEY_PATIENCE_BLOCKS
+    if is_due:
+        text = "You won, but operators have not published your model's key. Publish it, or the win will be undone."
+    else:
+        text = "You won. Operators are about to publish your model's key, which the reward waits for."
+    block = submission.reward_until if is_due else None
+    action = _build_action(ActionKind.PUBLISH_KEY, project, text, RESUME, is_due=is_due, block=block)
+    return replace(action, amount=submission.reward, submission_index=submission.index)
 
 
 def list_entrant_actions(project: Project, claims: Sequence[Claim], account: str) -> list[Action]:
@@ -277,11 +303,7 @@ def _build_close_action(project: Project, text: str, *, escrow: int, pending: in
 
 
 def _build_top_up_action(project: Project) -> Action:
-    address, unit = parse_address(project.token), project.unit
-    token = amounts.Token(address, unit.symbol, unit.decimals) if unit else amounts.Token(address)
-    command = build_offer(project, None).build_top_up_command(
-        project.project_id, amounts.ETH if address == ZERO_ADDRESS else token
-    )
+    command = build_offer(project, None).build_top_up_command(project.project_id, get_token(project))
     text = f"The project takes no submissions, because {project.obstacle}. A top-up continues it."
     return _build_action(ActionKind.TOP_UP, project, text, command)
 

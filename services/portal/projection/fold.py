@@ -65,6 +65,7 @@ PROJECT_FACTS: Final = frozenset(
         events.ToppedUp,
         events.ModelImproved,
         events.ChampionRestored,
+        events.KeyAwaited,
         events.RewardWithheld,
         events.RewardPaid,
         events.RewardReturned,

@@ -47,8 +47,8 @@ def _fold_pool(before: Money, seen: Iterable[events.Fact]) -> Money:
                 pool = fact.params.pool
             case events.ToppedUp():
                 pool += fact.pool
-            case events.RewardWithheld():
-                pool -= fact.amount
+            case events.KeyAwaited() | events.RewardWithheld():
+                pool -= fact.amount - withheld.get(fact.index, 0)
                 withheld[fact.index] = fact.amount
             case events.RewardPaid():
                 pool -= fact.amount - withheld.pop(fact.index, 0)

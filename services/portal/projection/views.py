@@ -126,6 +126,8 @@ def build_project_response(
         champion_index=None if champion is None else champion.index,
         champion_score=None if champion is None else champion.challenger_score,
         champion_cid=None if champion is None else champion.parameters_cid,
+        champion_key=None if champion is None else champion.key,
+        is_champion_secret=champion is not None and champion.is_secret,
         baseline_score=None if baseline is None else baseline.challenger_score,
         capped_total=str(total) if rewards.reward_rule is RewardRule.CAPPED else None,
         submission_count=submission_count,
@@ -266,13 +268,27 @@ def _change_submission(old: Submission, fact: events.Fact, at: datetime) -> Subm
                 gain_lower_bound=fact.gain_lower_bound,
             )
         case _:
-            return _apply_payment_event(old, fact)
+            return _apply_payment_event(_apply_offer_event(old, fact), fact)
+
+
+def _apply_offer_event(old: Submission, fact: events.Fact) -> Submission:
+    match fact:
+        case events.SubmissionOffered():
+            return replace(old, price=str(fact.price))
+        case events.KeyPublished():
+            return replace(old, key=f"0x{fact.key.hex()}")
+        case events.WinUndone():
+            return replace(old, is_undone=True)
+        case _:
+            return old
 
 
 def _apply_payment_event(old: Submission, fact: events.Fact) -> Submission:
     match fact:
         case events.BondReturned():
             return replace(old, bond_returned=str(fact.amount))
+        case events.KeyAwaited():
+            return replace(old, reward=str(fact.amount), reward_status="AWAITING_KEY", reward_until=fact.until)
         case events.RewardWithheld():
             return replace(old, reward=str(fact.amount), reward_status="WITHHELD", reward_until=fact.until)
         case events.RewardDisputed():

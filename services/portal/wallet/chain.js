@@ -71,6 +71,8 @@ const REVERTS = {
   DepositsStopped: "The network has stopped taking deposits. You can still withdraw.",
   EnforcedPause: "The token's issuer has paused all transfers. Try again later.",
   InvitationNeeded: "This competition is by invitation. Enter it on the command line, with your join code.",
+  KeyMissing: "The key of the previous champion must be published first. Try again shortly.",
+  NoKeyAwaited: "The model's key is already published, or its win was undone.",
   NothingToWithdraw: "There is nothing left to withdraw.",
   NothingWithheld: "The reward has already been released.",
   NotOvertaken: "You can only forfeit if a new champion has appeared since you paid the bond.",
@@ -158,11 +160,12 @@ class Wallet {
     return { ...contract, ...rules, holdout: holdout && this.#bind(holdout, [...holdoutAbi, ...marketErrors]) };
   }
 
-  // Return a project's state on chain, with its `id`, `market` and `currency`.
+  // Return a project's state on chain, with its `id`, `market`, `currency`, and whether it `isSealed`.
   async fetchProject(id) {
     const market = this.getMarket(Math.floor(Number(id) / PROJECTS_PER_MARKET));
     const project = await market.read("getProject", BigInt(id));
-    return { ...project, id: BigInt(id), market, currency: await this.fetchCurrency(project.token) };
+    const isSealed = market.sealsModels && (await market.read("gateOf", BigInt(id))) === zeroAddress;
+    return { ...project, id: BigInt(id), market, isSealed, currency: await this.fetchCurrency(project.token) };
   }
 
   // A token's contract is untrusted. If its symbol could mislead, amounts are in its smallest unit.

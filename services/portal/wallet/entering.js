@@ -7,6 +7,7 @@ import { computeCid, validateModelFile, validateParameters, validateStateDict } 
 import { choosePayee, preparePayee } from "./payee.js";
 import { prepareValue, send } from "./payments.js";
 import { isRegistered, leaveUnencrypted, registerForFree } from "./relayer.js";
+import { createSealedEntry, fetchRecipients, isSealedTicket, sealAgain } from "./sealing.js";
 import { EVALUATING, FINAL, fetchSubmission, finishSubmission } from "./submissions.js";
 import { createEntry, downloadEntry, findEntry, forgetEntry } from "./tickets.js";
 import { fetchJson } from "./requests.js";
@@ -34,10 +35,41 @@ export async function enter(session, options) {
     await requireNewModel(project, cid);
     await requireReward(project);
     await requireUpload(session, options, content);
-    entry ??= await createEntry(wallet, project, cid);
+    entry = project.isSealed ? await seal(wallet, project, { content, cid }, entry, options) : (entry ?? (await createEntry(wallet, project, cid)));
     index = await commit(session, project, entry, options);
   }
-  return finishSubmission(session, { ...options, index }, { ticket: entry.ticket, content });
+  const isPlainOfSealed = isSealedTicket(entry.ticket) && cid === entry.ticket.model_cid;
+  const file = entry.content ?? (isPlainOfSealed ? sealAgain(content, entry.ticket) : content);
+  return finishSubmission(session, { ...options, index }, { ticket: entry.ticket, content: file });
+}
+
+// Return the entry of a sealed model, with its file. One that was `drawn` earlier but not paid for is used again if it
+// still fits, because another tab or the command line may be about to pay for it.
+async function seal(wallet, project, model, drawn, options) {
+  const price = project.currency.parse(options.price ?? "");
+  if (price > project.maxReward) {
+    throw new Error(`Your price is above the highest reward, ${project.currency.format(project.maxReward)}. Nothing was paid.`);
+  }
+  if (await isChampion(project, model.content)) throw new Error("This model is already the champion. Nothing was paid.");
+  const recipients = await fetchRecipients(project);
+  const { operator_set: set, recipients: keys, price: earlierPrice } = drawn?.ticket ?? {};
+  const isCurrent = set === recipients.operator_set && String(keys) === String(recipients.recipients);
+  if (isCurrent && earlierPrice === String(price)) return { ...drawn, content: sealAgain(model.content, drawn.ticket) };
+  if (drawn) forgetEntry(drawn);
+  return createSealedEntry(wallet, project, model, { recipients, price });
+}
+
+// The CID of a sealed champion says nothing about its model, so compare the bytes, and stop at the first difference.
+async function isChampion(project, content) {
+  if (!project.championIndex) return false;
+  const response = await fetch(`/projects/${project.id}/files/champion.safetensors`);
+  const reader = response.body.getReader();
+  let [position, isEqual] = [0, response.ok];
+  for (let piece; isEqual && (piece = (await reader.read()).value); position += piece.length) {
+    isEqual = piece.every((byte, at) => byte === content[position + at]);
+  }
+  await reader.cancel();
+  return isEqual && position === content.length;
 }
 
 export async function register(session, options) {
@@ -156,11 +188,13 @@ async function commit(session, project, entry, { risk }) {
   const prepare = async () => {
     const nonce = await wallet.fetchSettledNonce();
     if ((await find()) !== undefined) throw new Error("The bond is already paid. Continue on your account page.");
-    downloadEntry(entry);
+    downloadEntry(entry, entry.content);
     return { nonce };
   };
   await send(session, "Pay the bond", { ...project.market.call("commit", project.id, entry.commitment), value }, {
-    text: "Your browser will download a ticket. Keep it until the outcome: you cannot reveal the model without it.",
+    text: project.isSealed
+      ? "Your browser will download a ticket and the encrypted entry. Keep the ticket private: it holds the model's key."
+      : "Your browser will download a ticket. Keep it until the outcome: you cannot reveal the model without it.",
     rows: { Bond: project.currency.format(project.bond) },
     warning: `${risk} Check the model first, for free:`,
     command: `zarathustra submission dry-run ${project.id} model.safetensors`,

@@ -23,6 +23,8 @@ const ACTIONS = {
   withdraw_for_free: withdrawForFree,
   set_name: setName,
   reveal: submissions.finishSubmission,
+  offer: submissions.finishSubmission,
+  publish_key: submissions.publishKey,
   cancel: submissions.finishSubmission,
   upload: submissions.uploadAgain,
   forfeit: submissions.forfeit,

@@ -3,7 +3,8 @@ import { sleep } from "./chain.js";
 import { hasCheck, sendInTime } from "./competitions.js";
 import { computeCid } from "./parameters.js";
 import { parseRecipient, prepareValue, send } from "./payments.js";
-import { findEntry, requireTicket } from "./tickets.js";
+import { hashKey, isSealedTicket, sealAgain } from "./sealing.js";
+import { findEntry, requireModelKey, requireTicket } from "./tickets.js";
 import { ProjectUploads, readBytes } from "./uploads.js";
 
 // Values of the contracts' enums.
@@ -13,16 +14,19 @@ export const FINAL = 4;
 const [CANCELLED, UNREVEALED] = [8, 9];
 const NEEDS_REVEAL = 1;
 const SUSPENDED = 4;
+const AWAITING_KEY = 3;
 
 const LAST_BLOCKS = 5n; // as in zarathustra/core/turn.py
+const KEY_BLOCKS = 3_600n; // as in zarathustra/core/project.py
+const KEY_CONFIRMATIONS = 64n; // two epochs, after which a block is final
 const TURN_POLL_MS = 4_000;
 
 export function fetchSubmission(project, index) {
   return project.market.read("getSubmission", project.id, Number(index));
 }
 
-// Wait for a submission's turn and reveal it, or cancel it if the project cannot pay. The user is asked for the
-// `files` (ticket and content) unless they are given.
+// Offer a sealed submission, or wait for a plain one's turn and reveal it. Cancel either if the project cannot pay. The
+// user is asked for the `files` (ticket and content) unless they are given.
 export async function finishSubmission(session, options, files) {
   const index = Number(options.index);
   const link = ["Follow the submission", `/projects/${options.project}/submissions/${index}`];
@@ -34,6 +38,10 @@ export async function finishSubmission(session, options, files) {
     if (status !== COMMITTED) return { text: `Submission ${index} no longer needs a reveal.`, link };
     if (await isUnpayable(project)) return cancel(session, project, index);
     files ??= await askForFiles(session, project, commitment);
+    if (isSealedTicket(files.ticket)) {
+      await offer(session, project, { ...options, index }, files);
+      return { text: `Submission ${index} is offered. You can leave: operators score it when its turn comes.`, link };
+    }
     if (project.head === index || !project.market.revealsInTurn) {
       await reveal(session, project, { ...options, index }, files);
       return { text: `Submission ${index} is revealed. Operators will now score it.`, link };
@@ -70,16 +78,45 @@ function describeCancellation({ wallet }, { currency, bond }, index) {
 
 async function askForFiles(session, project, commitment) {
   const ticket = await requireTicket(session, project, commitment);
-  return { ticket, content: await askForModel(session.dialog, ticket.parameters_cid) };
+  return { ticket, content: await askForModel(session.dialog, ticket.parameters_cid, ticket) };
 }
 
-function askForModel(dialog, cid) {
+// Return the file with this CID. With its ticket, a sealed file can be rebuilt from the plain model.
+function askForModel(dialog, cid, ticket) {
   const text = "Choose the file that you entered. The command line keeps a copy next to the ticket.";
   return dialog.askForFile("Entry file", { text, accept: ".safetensors" }, async (file) => {
-    const content = await readBytes(file);
+    const chosen = await readBytes(file);
+    const content = isSealedTicket(ticket) && computeCid(chosen) === ticket.model_cid ? sealAgain(chosen, ticket) : chosen;
     if (computeCid(content) !== cid) throw new Error("This is not the file that you entered.");
     return content;
   });
+}
+
+// The sealed file is uploaded first: nobody but operators can read it, and a late offer costs no more than a late upload.
+async function offer(session, project, { index, uploadUrl }, { ticket, content }) {
+  const { parameters_cid: cid, salt, price, key } = ticket;
+  await send(session, "Offer the entry", project.market.call("offer", project.id, index, cid, salt, BigInt(price), hashKey(key)), {
+    text: "This uploads your encrypted entry and states its price. Only operators can read it, unless it wins.",
+    rows: { "Lowest reward": project.currency.format(BigInt(price)) },
+    warning: "If you do not offer it before the deadline, you lose one fee.",
+    prepare: () => new ProjectUploads(session, project.id, uploadUrl).putModel(content, ticket),
+  });
+}
+
+// Do a keeper's job for a win. The node sees the key even in a simulation, so the win must be final first.
+export async function publishKey(session, options) {
+  const [project, index] = [await session.wallet.fetchProject(options.project), Number(options.index)];
+  const { status, until } = await project.market.read("withheldReward", project.id, index);
+  if (status !== AWAITING_KEY) return { text: "The model's key is already published, or its win was undone." };
+  const blocksLeft = BigInt(until) - (await session.wallet.fetchHead());
+  if (KEY_BLOCKS - blocksLeft < KEY_CONFIRMATIONS) throw new Error("Operators normally publish the key now. Try again in a quarter of an hour.");
+  if (blocksLeft < KEY_CONFIRMATIONS) throw new Error("It is too late: anybody could undo the win and keep the key. Submit the model again once the win is undone.");
+  const { keyHash } = await project.market.read("getOffer", project.id, index);
+  const key = await requireModelKey(session, project, (key) => hashKey(key) === keyHash);
+  await send(session, "Publish the key", project.market.call("publishKey", project.id, index, key), {
+    text: "This makes your winning model public. Its reward is not paid before that.",
+  });
+  return { text: "The key is published." };
 }
 
 // The model is uploaded only after a simulation has shown that the reveal succeeds. In the last blocks the reveal goes
@@ -119,7 +156,7 @@ async function countBlocksLeft(wallet, project, index) {
 export async function uploadAgain(session, { project, cid, uploadUrl }) {
   const uploads = new ProjectUploads(session, project, uploadUrl);
   const entry = findEntry(session.wallet, await session.wallet.fetchProject(project), cid);
-  const content = await askForModel(session.dialog, cid);
+  const content = await askForModel(session.dialog, cid, entry?.ticket);
   await (entry ? uploads.putModel(content, entry.ticket) : uploads.putRevealedModel(content));
   return { text: "The entry is uploaded." };
 }

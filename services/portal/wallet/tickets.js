@@ -6,23 +6,28 @@ import { concat, isHex, keccak256, pad, toHex } from "viem";
 import { readText } from "./decoding.js";
 
 const FORMAT = "ticket/1";
+export const SEALED_FORMAT = "ticket/2";
 const SALT_BYTES = 32;
 const COMMITMENT_TYPE =
   "Commitment(uint256 chainId,address modelSubmission,uint256 projectId,address contributor,string parametersCid,bytes32 salt)";
 
-// Return the stored entry for this model, or undefined.
-export function findEntry({ account, chainId }, project, cid) {
+// Return the stored entry for this model or its sealed file, or undefined.
+export function findEntry(wallet, project, cid) {
+  return listEntries(wallet, project).find(({ ticket }) => [ticket.parameters_cid, ticket.model_cid].includes(cid));
+}
+
+function listEntries({ account, chainId }, project) {
   const prefix = `${chainId}-${project.id}-`;
   return Object.entries(openStorage())
     .filter(([name]) => name.startsWith(prefix))
     .map(([name, text]) => ({ ticket: JSON.parse(text), commitment: `0x${name.slice(prefix.length, -".json".length)}` }))
-    .find(({ ticket }) => ticket.parameters_cid === cid && belongsTo(ticket, account, project));
+    .filter(({ ticket }) => belongsTo(ticket, account, project));
 }
 
-// Return a new entry with a random salt. Throw if the browser does not store it.
-export async function createEntry(wallet, project, cid) {
+// Return a new entry with a random salt, and any fields of a `seal`. Throw if the browser does not store it.
+export async function createEntry(wallet, project, cid, seal = {}) {
   const salt = toHex(crypto.getRandomValues(new Uint8Array(SALT_BYTES)));
-  const ticket = { ...buildTicket(wallet, project, cid, salt), drawn_at: Number(await wallet.fetchHead()) };
+  const ticket = { ...buildTicket(wallet, project, cid, salt), ...seal, drawn_at: Number(await wallet.fetchHead()) };
   const entry = buildEntry(ticket);
   const name = nameFile(entry);
   openStorage().setItem(name, encode(ticket));
@@ -70,6 +75,19 @@ export async function requireTicket({ wallet, dialog }, project, commitment) {
   }
 }
 
+// Return the key of a sealed model for which `isRight` holds, from a stored ticket or else from one that the user chooses.
+export async function requireModelKey({ wallet, dialog }, project, isRight) {
+  const holdsKey = (ticket) => ticket.key && isRight(ticket.key);
+  const stored = listEntries(wallet, project).find(({ ticket }) => holdsKey(ticket));
+  if (stored) return stored.ticket.key;
+  const text = "This browser does not have the ticket, which holds the key. Look for it in your downloads.";
+  return dialog.askForFile("Ticket file", { text, accept: ".json" }, async (file) => {
+    const ticket = parseTicket(await readText(file));
+    if (!holdsKey(ticket)) throw new Error("This ticket belongs to a different submission.");
+    return ticket.key;
+  });
+}
+
 // Download the ticket, and optionally the model, under the names that the command line looks for.
 export function downloadEntry(entry, model) {
   download(nameFile(entry), encode(entry.ticket));
@@ -88,7 +106,7 @@ export function download(name, content) {
 function parseTicket(text) {
   try {
     const ticket = JSON.parse(text);
-    if (ticket.format === FORMAT && isHex(ticket.salt) && ticket.salt.length === 2 + 2 * SALT_BYTES) return ticket;
+    if ([FORMAT, SEALED_FORMAT].includes(ticket.format) && isHex(ticket.salt) && ticket.salt.length === 2 + 2 * SALT_BYTES) return ticket;
   } catch {
     // reported below
   }

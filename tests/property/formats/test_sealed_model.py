@@ -1,4 +1,5 @@
 from dataclasses import replace
+from itertools import pairwise
 
 import pytest
 from hypothesis import given
@@ -12,6 +13,7 @@ from zarathustra.formats.sealed_model import (
     MAGIC,
     MAX_OVERHEAD_BYTES,
     Header,
+    StreamOpener,
     derive_model_key,
     derive_operator_key,
     find_model_key,
@@ -59,6 +61,21 @@ def test_arbitrary_bytes_and_keys_raise_only_invalid(start, rest, key):
     with pytest.raises(Invalid) as error:
         open_model(FILE[:start] + rest, key + b"!")
     assert error.value.reason is Reason.BAD_SEAL
+
+
+@given(
+    cuts=st.lists(st.integers(0, len(FILE)), max_size=6), damaged=st.none() | st.integers(HEADER.size, len(FILE) - 1)
+)
+def test_stream_gives_the_model_however_it_is_cut_and_notices_damage(cuts, damaged):
+    file = FILE if damaged is None else FILE[:damaged] + bytes([FILE[damaged] ^ 1]) + FILE[damaged + 1 :]
+    opener = StreamOpener(file, KEY, len(file))
+    model = b"".join(opener.decrypt(file[start:end]) for start, end in pairwise([0, *sorted(cuts), len(file)]))
+    if damaged is None:
+        opener.verify()
+        assert (model, opener.model_size) == (MODEL, len(MODEL))
+    else:
+        with pytest.raises(Invalid):
+            opener.verify()
 
 
 def test_copier_cannot_put_its_name_on_a_file_even_with_valid_copies_of_the_key():

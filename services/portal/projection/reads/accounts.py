@@ -8,7 +8,7 @@ import msgspec
 from sqlalchemy import ColumnElement, RowMapping, Select, and_, func, or_, select, tuple_
 from sqlalchemy.ext.asyncio import AsyncConnection
 
-from services.portal.projection.actions import RESUME, list_entrant_actions
+from services.portal.projection.actions import RESUME, find_offer_deadline, list_entrant_actions
 from services.portal.projection.entrants import read_latest
 from services.portal.projection.money import find_lost_bond
 from services.portal.projection.reads.owners import read_owner_record
@@ -44,6 +44,7 @@ from services.portal.schemas import (
     Submission,
     Token,
 )
+from zarathustra.chain.contract_releases import Release
 from zarathustra.chain.deployments.addresses import format_address, parse_address
 from zarathustra.chain.port import Deployment
 from zarathustra.core.events import EntriesChosen, ModelRegistered, PayeeSet
@@ -63,20 +64,30 @@ class Step(NamedTuple):
     deadline: int | None = None
 
 
-def find_next_step(submission: Submission, project: Project, *, reveals_in_turn: bool) -> Step:
+def find_next_step(submission: Submission, project: Project, release: Release) -> Step:
     """Return what the contributor should do next, or what will happen anyway."""
     match submission.status:
-        case SubmissionStatus.COMMITTED.name if not reveals_in_turn:
+        case SubmissionStatus.COMMITTED.name if project.is_sealed(release):
+            return Step("Offer the entry", find_offer_deadline(submission, project.terms))
+        case SubmissionStatus.COMMITTED.name if not release.reveals_in_turn:
             return Step("Reveal the entry", (submission.committed_block or 0) + project.terms.reveal_blocks)
         case SubmissionStatus.COMMITTED.name if submission.reveal_until is not None:
             return Step("Reveal the entry", submission.reveal_until)
         case SubmissionStatus.COMMITTED.name:
             return Step("Wait for its turn, then reveal the entry")
-        case SubmissionStatus.REVEALED.name | SubmissionStatus.EVALUATING.name if submission.reopened:
+        case SubmissionStatus.REVEALED.name | SubmissionStatus.EVALUATING.name if (
+            submission.reopened and not submission.is_secret
+        ):
             return Step(f"No verdict yet. Keep `{RESUME}` running: since contracts 0.3.0 it prepays further tasks")
         case SubmissionStatus.REVEALED.name | SubmissionStatus.EVALUATING.name:
             return Step("Operators are scoring it; there is nothing to do")
+    return _find_reward_step(submission)
+
+
+def _find_reward_step(submission: Submission) -> Step:
     match submission.reward_status:
+        case "AWAITING_KEY":
+            return Step("The reward waits for the model's key, which operators publish", submission.reward_until)
         case "WITHHELD" | "DISPUTED":
             return Step(f"The reward is paid unless it is disputed by block {submission.reward_until:,}")
         case "PAID":
@@ -138,7 +149,7 @@ async def _read_entry(connection: AsyncConnection, row: RowMapping, project: Pro
     submission = msgspec.json.decode(row["document"], type=Submission)
     reason = parse_reason(row["reason"])
     release = deployment.get_release(ProjectId(project.project_id))
-    step = find_next_step(submission, project, reveals_in_turn=release.reveals_in_turn)
+    step = find_next_step(submission, project, release)
     return Entry(
         submission=submission,
         title=project.title,
@@ -222,7 +233,7 @@ async def _read_balances(
         project, one = named[row.project_id], msgspec.json.decode(row.document, type=Submission)
         if one.payer in {None, name}:
             sums["lost"][project.token] += find_lost_bond(one, project.terms)
-        if one.reward_status in {"PAID", "WITHHELD", "DISPUTED"}:
+        if one.reward_status in {"PAID", "AWAITING_KEY", "WITHHELD", "DISPUTED"}:
             kind = "won" if one.reward_status == "PAID" else "withheld"
             sums[kind][project.token] += int(one.reward or 0)
     tokens = sorted({*credited, *(token for counter in sums.values() for token, amount in counter.items() if amount)})

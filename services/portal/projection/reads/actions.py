@@ -80,6 +80,8 @@ async def _list_submission_actions(
             release = deployment.get_release(ProjectId(project.project_id))
             queue = await _read_queue(connection, submission)
             found += actions.list_pending_actions(project, submission, queue, release)
+        elif submission.reward_status == "AWAITING_KEY":
+            found.append(actions.build_key_action(project, submission, head))
         elif submission.reward_status in ("WITHHELD", "DISPUTED"):
             found.append(actions.build_reward_action(project, submission, head))
         elif _is_being_verified(project, submission):

@@ -13,12 +13,13 @@ from services.portal.projection.reads.forecast import read_forecast
 from services.portal.projection.reads.queries import find_project, find_submission, read_claim
 from services.portal.projection.tables import REPORT, facts, files, state, submissions
 from services.portal.projection.views import find_stakes, to_time
-from services.portal.schemas import CastVote, Change, Submission, SubmissionStory, TimelineStep, Why
+from services.portal.schemas import CastVote, Change, Project, Submission, SubmissionStory, TimelineStep, Why
+from services.portal.tokens import get_token
 from zarathustra.core import events
 from zarathustra.core.competition import TaskKind
 from zarathustra.core.errors import Unknown
 from zarathustra.core.events import ChainEvent
-from zarathustra.core.formatting.explanations import explain_outcome
+from zarathustra.core.formatting.explanations import AWAITING_KEY, WIN_UNDONE, explain_outcome, explain_refused_win
 from zarathustra.core.messages import Abstained, AttestationSigned, Message
 from zarathustra.core.outcomes import Outcome
 from zarathustra.core.project import SubmissionStatus
@@ -69,6 +70,8 @@ async def _explain_miss(connection: AsyncConnection, submission: Submission) -> 
     if not is_model or submission.outcome != Outcome.NOT_IMPROVED.name:
         return ""
     project = await find_project(connection, submission.project_id)
+    if refusal := explain_refusal(submission, project):
+        return explain_outcome(Outcome.NOT_IMPROVED, miss=refusal)
     is_unit_known = project.champion_value is not None
     miss = explain_miss(
         project.measure if is_unit_known else None,
@@ -80,6 +83,15 @@ async def _explain_miss(connection: AsyncConnection, submission: Submission) -> 
     return explain_outcome(Outcome.NOT_IMPROVED, miss=miss)
 
 
+def explain_refusal(submission: Submission, project: Project) -> str:
+    """Say why a sealed model missed although its gain was proven; empty for any other submission."""
+    gain = submission.gain_lower_bound or 0
+    if submission.price is None or submission.outcome != Outcome.NOT_IMPROVED.name or gain < project.terms.min_gain:
+        return ""
+    token = get_token(project)
+    return explain_refused_win(project.terms.rewards, gain=gain, price=int(submission.price), token=token)
+
+
 def explain_submission(submission: Submission, reason: Reason | None = None, *, has_check: bool = False) -> str:
     """Return the text that explains a submission's outcome to its contributor.
 
@@ -87,11 +99,18 @@ def explain_submission(submission: Submission, reason: Reason | None = None, *, 
     whether the project is a competition whose test set was checked.
     """
     is_claim = submission.claim_number is not None
+    if submission.is_undone:
+        return WIN_UNDONE
+    if submission.reward_status == "AWAITING_KEY":
+        return AWAITING_KEY
     if submission.reward_status == "RETURNED":
         bond = " The claim loses its bond." if is_claim else ""
         return f"The verdict was overturned, so the reward went back to the pool.{bond}"
     kind = TaskKind.CHECK if submission.is_check else TaskKind.CLAIM if is_claim and has_check else TaskKind.OTHER
-    return explain_outcome(Outcome[submission.outcome or Outcome.NONE.name], reason, is_claim=is_claim, kind=kind)
+    outcome = Outcome[submission.outcome or Outcome.NONE.name]
+    # A submission that was never offered has no price, but its refund shows that it cost only a fee.
+    is_sealed = submission.price is not None or (outcome is Outcome.UNREVEALED and bool(submission.bond_returned))
+    return explain_outcome(outcome, reason, is_claim=is_claim, kind=kind, is_sealed=is_sealed and not is_claim)
 
 
 async def _read_reason(connection: AsyncConnection, report_cid: str) -> Reason | None:

@@ -1,5 +1,6 @@
 """Tests of entering a continuous project with a browser wallet. Contracts, upload service and portal are real."""
 
+import json
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from dataclasses import dataclass, replace
@@ -14,9 +15,11 @@ from devnet.example import load_artefacts
 from devnet.parts.anvil import Anvil
 from devnet.token import RESET_FIRST
 from services.gateway.handlers import Quotas
+from services.portal.projection.actions import KEY_PATIENCE_BLOCKS
 from tests.kit.chain.accounts import TERMS, open_account, publish
 from tests.kit.chain.anvil import mine
-from tests.kit.chain.market import ACCOUNTS, CONTRIBUTOR, IMPROVED, OWNER, TestMarket
+from tests.kit.chain.market import ACCOUNTS, CONTRIBUTOR, ETHER, IMPROVED, OPERATOR_KEYS, OWNER, TestMarket
+from tests.kit.chain.releases import on_unsealed_contracts
 from tests.kit.drop_box import FREE, serve_drop_box
 from tests.kit.portal.browser import list_errors, open_tab
 from tests.kit.portal.live import open_live_site
@@ -24,10 +27,12 @@ from tests.kit.portal.visitor import Visitor
 from tests.kit.simnet.connections import OperatorStore
 from tests.kit.waiting import until
 from zarathustra.chain.tokens import TokenContract
+from zarathustra.core.errors import ZarathustraError
 from zarathustra.core.outcomes import Outcome
-from zarathustra.core.project import SubmissionStatus
+from zarathustra.core.project import KEY_BLOCKS, RewardRule, SubmissionStatus
 from zarathustra.core.types import Cid, ProjectId, SubmissionIndex, Wei
 from zarathustra.drafting.baselines.networks import build_random_parameters
+from zarathustra.formats.sealed_model import derive_operator_key, find_model_key, open_model, read_header
 from zarathustra.runtime.rate_limits.per_client import RateLimiter
 from zarathustra.sdk.network.client import Client
 from zarathustra.sdk.projects.definition import Terms
@@ -39,6 +44,7 @@ pytest_plugins = ["tests.kit.chain.anvil_fixture"]
 
 MODEL = build_random_parameters(load_artefacts().architecture, seed=7)
 PROJECT = ProjectId(1)
+LINEAR = replace(TERMS, reward_rule=RewardRule.LINEAR, reward_rate=Wei(ETHER // IMPROVED.gain_lower_bound))
 
 
 @dataclass
@@ -61,6 +67,14 @@ class Scene:
         await self.user.submit(MODEL)
         await self.user.finish("Pay the bond", result="waiting for its turn, with 1 ahead")
         await self.user.open_todo("waiting for its turn")
+
+    def read_ticket(self):
+        """Parse the latest ticket that the browser has downloaded, as the command line does."""
+        return parse_ticket([path for path in self.user.saved if path.suffix == ".json"][-1].read_text())
+
+    async def name_price(self, price: str, model: bytes = MODEL) -> None:
+        await self.user.tab.get_by_label("Lowest reward that you accept").fill(price)
+        await self.user.submit(model)
 
     async def fetch_outcome(self, index: int) -> tuple[SubmissionStatus, Outcome]:
         submission = await self.client.reader.market.fetch_submission(PROJECT, SubmissionIndex(index))
@@ -95,6 +109,81 @@ async def scene(market: TestMarket, anvil: Anvil, tmp_path: Path) -> AsyncIterat
         yield opened
 
 
+async def test_sealed_model_misses_below_its_price_and_becomes_public_only_when_it_wins(
+    market: TestMarket, anvil: Anvil, tmp_path: Path
+) -> None:
+    async with open_scene(market, anvil, tmp_path, LINEAR) as scene:
+        user, site = scene.user, scene.user.site
+        await user.inspect("Below your price, worse, invalid, or not offered in time loses 0.05 ETH")
+        await scene.name_price("2.5")
+        await user.finish(result="Your price is above the highest reward, 2 ETH")
+        await scene.name_price("1.5")
+        await user.finish("Pay the bond", "Offer the entry", result="Submission 1 is offered")
+        ticket = scene.read_ticket()
+        file = await market.artefacts.fetch(ticket.parameters_cid, max_bytes=2 * len(MODEL))
+        operator = derive_operator_key(OPERATOR_KEYS[0].ecdsa.reveal())
+        assert open_model(file, find_model_key(file, operator)) == MODEL
+        assert read_header(file).seller == await market.reader.fetch_seller(PROJECT, SubmissionIndex(1))
+        with pytest.raises(ZarathustraError):
+            await market.artefacts.fetch(compute_cid(MODEL), max_bytes=len(MODEL))
+
+        await market.certify(IMPROVED)
+        await site.wait_for("/projects/1/submissions/1", "below its price of 1.5 ETH")
+        assert (await site.ask("/projects/1/submissions/1/model.safetensors"))[0] == 404
+
+        await scene.name_price("1")
+        await user.finish("Pay the bond", "Offer the entry", result="Submission 2 is offered")
+        await market.certify(IMPROVED)
+        await site.wait_for("/v1/projects/1", '"is_champion_secret":true')
+        for name in ("files/champion.safetensors", "files/champion.onnx", "submissions/2/model.safetensors"):
+            assert (await site.ask(f"/projects/1/{name}"))[0] == 503
+        await mine(market.rpc, KEY_PATIENCE_BLOCKS)
+        await user.open_todo("operators have not published")
+        await user.press("Publish the key")
+        await user.finish("Publish the key", result="The key is published")
+
+        project = json.loads(await site.wait_for("/v1/projects/1", f'"paid":"{ETHER}"'))
+        assert (project["pool_left"], project["withheld"]) == (str(LINEAR.pool - ETHER), "0")
+        for name in ("files/champion.safetensors", "submissions/2/model.safetensors"):
+            assert (await site.ask(f"/projects/1/{name}"))[2] == MODEL
+        assert (await site.ask("/projects/1/files/champion.onnx"))[0] == 200
+        await user.press("Withdraw")
+        await user.finish("Withdraw", result="1.35 ETH is now in your wallet")
+        await user.open("/projects/1/enter")
+        await scene.name_price("0")
+        await user.finish(result="This model is already the champion")
+
+
+@pytest.mark.slow
+async def test_interrupted_offer_is_sent_from_another_browser_behind_an_absent_rival(scene: Scene) -> None:
+    user, market = scene.user, scene.market
+    await market.contributor_market.commit(PROJECT, bytes(range(32)), value=TERMS.bond)
+    await user.submit(MODEL)
+    await user.confirm("Pay the bond")
+    await user.is_told("This uploads your encrypted entry")
+    ticket = next(path for path in user.saved if path.suffix == ".json").read_bytes()
+    await user.tab.evaluate("localStorage.clear()")  # as in another browser
+    await user.open_todo("Offer submission 2")
+    await user.tab.locator("[data-action=offer][data-index='2']").click()
+    await user.choose("Ticket file", ticket)
+    await user.choose("Entry file", MODEL)
+    await user.finish("Offer the entry", result="Submission 2 is offered")
+    assert (await scene.fetch_outcome(2))[0] is SubmissionStatus.REVEALED
+
+
+@pytest.mark.slow
+async def test_undone_win_returns_its_reward_and_stays_secret(scene: Scene) -> None:
+    market, site = scene.market, scene.user.site
+    sealed = await market.win_sealed(PROJECT, MODEL, publishes_key=False)
+    await mine(market.rpc, KEY_BLOCKS + 1)
+    await market.owner_market.undo_win(PROJECT, sealed.index)
+    await site.wait_for("/projects/1/submissions/1", "win was undone")
+    project = json.loads(await site.wait_for("/v1/projects/1", '"champion_index":0'))
+    assert (project["pool_left"], project["withheld"]) == (str(TERMS.pool), "0")
+    assert (await site.ask("/projects/1/files/champion.safetensors"))[2] == load_artefacts().parameters
+
+
+@on_unsealed_contracts
 async def test_better_model_is_revealed_once_and_its_reward_withdrawn(scene: Scene) -> None:
     user = scene.user
     await user.inspect("Invalid, or not revealed in time loses 0.2 ETH")
@@ -137,8 +226,8 @@ async def test_wrong_wallet_or_file_is_explained_and_nothing_is_paid(scene: Scen
     wallet.is_willing = True
     await user.submit(MODEL)
     await user.is_told("Network fee")
-    await until(lambda: bool(user.saved))
-    await commit(scene.client, parse_ticket(user.saved[0].read_text()))  # the command line pays first
+    await until(lambda: any(path.suffix == ".json" for path in user.saved))
+    await commit(scene.client, scene.read_ticket())  # the command line pays first
     await user.finish("Pay the bond", result="The bond is already paid")
 
     await scene.market.rpc.call("anvil_setBalance", f"0x{wallet.account.hex()}", "0x0")
@@ -148,6 +237,7 @@ async def test_wrong_wallet_or_file_is_explained_and_nothing_is_paid(scene: Scen
 
 
 @pytest.mark.slow
+@on_unsealed_contracts
 async def test_downloaded_ticket_reveals_in_a_closed_project_with_a_blocked_queue(
     market: TestMarket, anvil: Anvil, tmp_path: Path
 ) -> None:
@@ -187,11 +277,12 @@ async def test_token_project_charges_and_pays_only_in_its_token(
         await token.give(scene.client.address, TERMS.bond)
         await user.submit(MODEL)
         await user.confirm("Reset the approval", "Approve")
-        await user.inspect("You lose the whole bond if")
-        await user.finish("Pay the bond", "Reveal the entry", result="Submission 1 is revealed")
+        await user.inspect("You lose one fee of")
+        await user.finish("Pay the bond", "Offer the entry", result="Submission 1 is offered")
         assert await held.fetch_balance(scene.client.address) == 0
 
         await market.certify(IMPROVED)
+        await market.contributor_market.publish_key(PROJECT, SubmissionIndex(1), scene.read_ticket().seal.key)
         await mine(market.rpc, terms.dispute_blocks)
         await user.open_todo("The dispute period is over")
         await user.inspect("On hold")
@@ -204,6 +295,7 @@ async def test_token_project_charges_and_pays_only_in_its_token(
 
 
 @pytest.mark.slow
+@on_unsealed_contracts
 async def test_account_page_forfeits_an_overtaken_submission_for_one_fee(scene: Scene) -> None:
     await scene.enter_rival()
     await scene.queue()
@@ -215,6 +307,7 @@ async def test_account_page_forfeits_an_overtaken_submission_for_one_fee(scene: 
 
 
 @pytest.mark.slow
+@on_unsealed_contracts
 async def test_account_page_expires_an_unanswered_task_and_prepays_another(scene: Scene) -> None:
     user, market = scene.user, scene.market
     await user.submit(MODEL)
@@ -233,6 +326,7 @@ async def test_account_page_expires_an_unanswered_task_and_prepays_another(scene
 
 
 @pytest.mark.slow
+@on_unsealed_contracts
 async def test_exhausted_pool_refunds_the_bond_and_accepts_no_new_one(
     market: TestMarket, anvil: Anvil, tmp_path: Path
 ) -> None:
@@ -251,6 +345,7 @@ async def test_exhausted_pool_refunds_the_bond_and_accepts_no_new_one(
 
 
 @pytest.mark.slow
+@on_unsealed_contracts
 async def test_waiting_dialog_reports_a_cancellation_by_a_keeper(
     market: TestMarket, anvil: Anvil, tmp_path: Path
 ) -> None:

@@ -28,7 +28,7 @@ from zarathustra.chain.contracts import MAX_COUNTED_PENDING
 from zarathustra.chain.sending.transactions import GAS_MARGIN_PERCENT
 from zarathustra.core.competition.counting import Candidate, select_counting
 from zarathustra.core.errors import Invalid
-from zarathustra.core.gas_costs import COMMIT, OPENING, PENDING_COMMIT_GAS, GasUse
+from zarathustra.core.gas_costs import COMMIT, OFFER, OPENING, PENDING_COMMIT_GAS, GasUse
 from zarathustra.formats.measures import format_number
 from zarathustra.formats.release_key import encrypt_entry, generate_key_pair
 from zarathustra.kinds.predictions.description import FAR_OFF, HARD_LABELS
@@ -315,9 +315,17 @@ def test_browser_selects_the_same_entries_as_the_command_line() -> None:
 def test_browser_uses_the_gas_limits_of_the_command_line() -> None:
     [limits] = run_script(["getGasLimits"])
     floors = {name: GasUse(**floor) for name, floor in limits["GAS_FLOORS"].items()}
-    assert floors == {"reveal": OPENING, "advance": OPENING, "commit": COMMIT}
+    assert floors == {"reveal": OPENING, "advance": OPENING, "commit": COMMIT, "offer": OFFER}
     assert (limits["PENDING_GAS"], limits["MAX_COUNTED_PENDING"]) == (PENDING_COMMIT_GAS, MAX_COUNTED_PENDING)
     assert limits["GAS_MARGIN_PERCENT"] == GAS_MARGIN_PERCENT
+
+
+def test_browser_seals_the_golden_files() -> None:
+    for vector in json.loads((ROOT / "tests/golden/sealed_model.json").read_text()):
+        ticket = {name: f"0x{vector[name]}" for name in ("market", "contributor", "key")}
+        ticket |= {"project_id": vector["project_id"], "operator_set": vector["set_id"]}
+        ticket["recipients"] = [f"0x{key}" for key in vector["public_keys"]]
+        assert run_script(["sealAgain", vector["model"], ticket]) == [vector["file"]]
 
 
 def test_browser_unpacks_a_single_compressed_file() -> None:

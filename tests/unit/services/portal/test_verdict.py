@@ -19,6 +19,7 @@ from services.portal.projection.views import (
 )
 from services.portal.schemas import About, Project, Submission, SubmissionStory
 from tests.kit.chain.projects import OWNER, build_params
+from zarathustra.chain.contract_releases import SIXTH
 from zarathustra.core import events
 from zarathustra.core.types import BlockNumber, ProjectId, SubmissionIndex, Wei
 
@@ -59,13 +60,13 @@ def test_author_is_prompted_to_prepay_when_a_task_has_no_verdict() -> None:
     place = ProjectId(1), SubmissionIndex(1)
     facts = events.SubmissionCommitted(*place, OWNER, bytes(32)), events.SubmissionReopened(*place)
     submission = fold_submission(Dated(fact, BlockNumber(1), 0) for fact in facts)
-    assert "prepays" in find_next_step(submission, build_project(), reveals_in_turn=True).text
+    assert "prepays" in find_next_step(submission, build_project(), SIXTH).text
 
 
 def test_reveal_reminder_also_fits_a_file_of_predictions() -> None:
     fact = events.SubmissionCommitted(ProjectId(1), SubmissionIndex(1), OWNER, bytes(32))
     submission = fold_submission([Dated(fact, BlockNumber(1), 0)])
-    assert "reveal the entry" in find_next_step(submission, build_project(), reveals_in_turn=True).text
+    assert "reveal the entry" in find_next_step(submission, build_project(), SIXTH).text
 
 
 def test_invitation_shows_the_score_to_beat_and_the_reward() -> None:

@@ -19,6 +19,13 @@ def make_solution(rows=800, **labels) -> pd.DataFrame:
     return pd.DataFrame({"id": np.arange(99_700, 99_700 + rows), **labels})
 
 
+def make_baseline(solution: pd.DataFrame, target: str = "churn") -> pd.DataFrame:
+    """Return the host's predictions for a numeric or binary target, which are barely better than a constant."""
+    labels, mean = solution[target].fillna(0), solution[target].mean()
+    is_informed = np.arange(len(labels)) % 50 == 0
+    return solution[["id"]].assign(**{target: np.where(is_informed, (mean + labels) / 2, mean)})
+
+
 def write_data(folder: Path) -> Path:
     """Write the owner's public files, unless the folder has them already."""
     data = folder / "files"
@@ -29,6 +36,9 @@ def write_data(folder: Path) -> Path:
 
 
 def build(folder: Path, solution, **options) -> Draft:
+    """Build a competition. A prize needs the host's predictions, which by default are those of `make_baseline`."""
+    if "prize" in options and "model" not in options:
+        options["model"] = make_baseline(solution, "y" if "y" in solution else "churn")
     return build_competition(write_data(folder), Options(deadline=DEADLINE, solution=solution, **options))
 
 

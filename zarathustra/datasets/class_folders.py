@@ -2,19 +2,21 @@
 
 import os
 import re
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
+from dataclasses import replace
 from pathlib import Path
 from typing import Final
 
 import numpy as np
 
-from zarathustra.datasets.tables.table import clean_text, refuse
+from zarathustra.datasets.tables.table import Table, clean_text, refuse
 from zarathustra.formats.preprocessing import Array
 
 _SPLIT: Final = re.compile(
     r"(?i)(\w+[-_ ])?(train(ing)?|test(ing)?|val(id|idation)?|dev|eval)([-_ ]?(set|data|images))?"
 )
-_SYSTEM_FILE: Final = re.compile(r"(?i)\..*|__MACOSX|thumbs\.db|desktop\.ini")
+SPLIT_FILE: Final = "zarathustra_split.csv"  # says which files are hidden, and is no part of the data
+_SYSTEM_FILE: Final = re.compile(rf"(?i)\..*|__MACOSX|thumbs\.db|desktop\.ini|{re.escape(SPLIT_FILE)}")
 
 
 def list_files(folder: Path) -> list[Path]:
@@ -74,6 +76,12 @@ def _require_common_classes(folder: Path, folders: Sequence[tuple[str, ...]]) ->
 def _clean_class_name(name: str) -> str:
     """Return a folder's name as text. Bytes that are not UTF-8 are escaped, so that different names stay different."""
     return clean_text(os.fsencode(name).decode(errors="backslashreplace"))
+
+
+def name_rows(table: Table, folder: Path, paths: Collection[Path]) -> Table:
+    """Return a folder's table with the file of each row, and with `lines` that count the files from 1."""
+    files = [_clean_class_name(path.relative_to(folder).as_posix()) for path in paths]
+    return replace(table, files=files, lines=1 + np.arange(len(files)))
 
 
 def list_empty_classes(others: Sequence[Path], classes: Mapping[Path, str]) -> set[str]:

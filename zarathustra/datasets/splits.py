@@ -1,5 +1,6 @@
 """Splits rows into a training set, a leaderboard split and a hidden test set: at random, by group, or by time."""
 
+from collections.abc import Sequence
 from dataclasses import dataclass, field, replace
 from itertools import pairwise
 from typing import Final
@@ -29,7 +30,8 @@ class Split:
     """Row indices of the training set (`public`) and the test set (`hidden`).
 
     `public` is ordered so that its last rows can serve as a validation set. `leaderboard` has the rows of the public
-    leaderboard, which are in neither set. If ids were generated, `ids` has the id for each index, or 0.
+    leaderboard, which are in neither set. If ids were generated, `ids` has the id for each index, or 0. If the
+    indices count a folder's files from 1, `files` has their paths.
     """
 
     public: Rows
@@ -37,6 +39,7 @@ class Split:
     notes: dict[str, str] = field(default_factory=dict)
     leaderboard: Rows = field(default_factory=lambda: np.empty(0, np.int64))
     ids: Rows | None = None
+    files: Sequence[str] = ()
 
     def renumber(self, numbers: Rows) -> "Split":
         """Return the same split with `numbers[row]` in place of each row."""
@@ -79,21 +82,47 @@ def suggest_class(rows: int, min_rows: int) -> str:
     return advice if rows >= MIN_CLASS_ROWS and min_rows > MIN_CLASS_ROWS else ""
 
 
-def split_at_random(rows: Rows, classes: Array | None, count: int, *, seed: int = 0) -> Split:
+def split_at_random(
+    rows: Rows, classes: Array | None, count: int, *, seed: int = 0, equal: Rows | None = None, min_rows: int = 0
+) -> Split:
     """Split rows at random into a public training set and a hidden test set of `count` rows.
 
     If `classes` gives each row's class, the split is stratified, and every class keeps rows in the training set.
+    Rows with the same number in `equal` stay on one side, and adjacent. If no such groups add up to `count`, the test
+    set is slightly smaller, but not below `min_rows`.
     """
-    order = np.random.default_rng(seed).permutation(len(rows))
-    is_hidden = np.arange(len(rows)) < count
-    if classes is not None:
-        labels = classes[order]
-        sizes = np.bincount(labels)
-        ranks = np.argsort(np.argsort(labels, kind="stable")) - (np.cumsum(sizes) - sizes)[labels]
-        is_hidden = np.argsort(np.argsort((ranks + 1) / sizes[labels], kind="stable")) < count
+    groups = np.arange(len(rows)) if equal is None else equal
+    _, firsts, numbers, sizes = np.unique(groups, return_index=True, return_inverse=True, return_counts=True)
+    order = np.random.default_rng(seed).permutation(len(sizes))
+    labels = np.zeros(len(sizes), np.int64) if classes is None else classes[firsts[order]]
+    is_hidden = _choose_stratified(sizes[order], labels, count, min_rows)
     # The first rows of each class are hidden, so both parts must be shuffled again to be uniform.
     shuffle = np.random.default_rng(seed + 1).permutation
-    return Split(shuffle(rows[order[~is_hidden]]), shuffle(rows[order[is_hidden]]))
+    public, hidden = shuffle(order[~is_hidden]), shuffle(order[is_hidden])
+    places = np.argsort(np.append(public, hidden))
+    ordered, cut = rows[np.argsort(places[numbers], kind="stable")], sizes[public].sum()
+    return Split(ordered[:cut], ordered[cut:])
+
+
+def _choose_stratified(sizes: Rows, labels: Rows, count: int, min_rows: int) -> Array:
+    """Return a mask of the first groups of each class, which have about `count` rows and an equal share of each."""
+    by_class, class_sizes = np.argsort(labels, kind="stable"), np.bincount(labels, sizes)
+    rows_so_far = np.cumsum(sizes[by_class])[np.argsort(by_class)] - (np.cumsum(class_sizes) - class_sizes)[labels]
+    shares = rows_so_far / class_sizes[labels]
+    ranking = np.argsort(shares, kind="stable")
+    first = np.searchsorted(np.cumsum(sizes[ranking]), count, side="right")
+    is_chosen = np.zeros(len(sizes), bool)
+    is_chosen[ranking[:first]] = True
+    missing = count - sizes[is_chosen].sum()
+    for group in ranking[first:]:  # smaller groups fill the gap
+        if not missing or shares[group] == 1:
+            break
+        if sizes[group] <= missing:
+            is_chosen[group] = True
+            missing -= sizes[group]
+    if count - missing < min_rows:
+        is_chosen[ranking[first]] = True
+    return is_chosen
 
 
 def split_by_group(
@@ -156,12 +185,14 @@ def set_aside_leaderboard(
     classes: Array | None = None,
     groups: Array | None = None,
     times: Array | None = None,
+    equal: Rows | None = None,
     minimums: Minimums = PRIZE_MINIMUMS,
 ) -> Split:
     """Move training rows into the split of the public leaderboard, if there are enough. The test set stays the same.
 
-    The rows are whole `groups`, or the latest by `times`, or else a random sample that is stratified by `classes`.
-    Each of these has one value for each row of `split.public`. `outputs` is the number of a model's outputs per row.
+    The rows are whole `groups`, or the latest by `times`, or else a random sample that is stratified by `classes` and
+    keeps `equal` rows together. Each of these has one value for each row of `split.public`. `outputs` is the number of
+    a model's outputs per row.
     """
     rows = split.public
     share = int(LEADERBOARD_SHARE * (len(rows) + len(split.hidden)))
@@ -169,8 +200,9 @@ def set_aside_leaderboard(
     if count < minimums.leaderboard_rows:
         return split
     if groups is None and times is None:
-        sample = split_at_random(rows, classes, count)
-        return replace(split, public=sample.public, leaderboard=sample.hidden)
+        sample = split_at_random(rows, classes, count, equal=equal)
+        is_enough = len(sample.hidden) >= minimums.leaderboard_rows
+        return replace(split, public=sample.public, leaderboard=sample.hidden) if is_enough else split
     if groups is not None:
         is_chosen = _choose_small_groups(groups, count, minimums.leaderboard_groups)
     elif times is not None:

@@ -2,7 +2,7 @@
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
-from typing import Final
+from typing import Any, Final
 
 import numpy as np
 
@@ -15,7 +15,7 @@ from zarathustra.drafting.metric_choice import is_for_tags
 from zarathustra.drafting.tensors import GROUP, INPUT, TARGET, WEIGHT, list_extra_columns
 from zarathustra.files.arrays import encode_data_set
 from zarathustra.formats.evaluators.numbers import MAX_BOUND
-from zarathustra.formats.metrics import Metric
+from zarathustra.formats.metrics import Metric, get_metric
 from zarathustra.formats.preprocessing import (
     Array,
     Columns,
@@ -26,7 +26,7 @@ from zarathustra.formats.preprocessing import (
     list_targets,
 )
 
-NOTABLE_ROUNDING: Final = 1e-3  # of a target's standard deviation
+NOTABLE_ROUNDING: Final = 0.01  # of a target's standard deviation; less adds under 0.01 % to its variance
 MAX_ROUNDING: Final = 0.25
 RARE_ROWS: Final = 10  # a class with fewer hidden rows is reported
 NAMED_CLASSES: Final = 8
@@ -134,14 +134,22 @@ def describe_absent_classes(names: Sequence[str], metric: Metric) -> str:
     )
 
 
-def warn_about_absent_classes(metric: Metric, hidden: Encoded, classes: Sequence[str]) -> list[str]:
-    """Warn if a table's or prediction file's test set lacks one of the `classes`, and the metric counts it anyway."""
-    if not metric.counts_absent_classes or hidden.targets.ndim > 1:
-        return []
+def leave_out_absent_classes(
+    evaluator: Mapping[str, Any], hidden: Encoded, classes: Sequence[str], notes: dict[str, str]
+) -> dict[str, Any]:
+    """Return a table's or prediction file's evaluator, in which only the classes of hidden rows count.
+
+    Macro F1 would otherwise count any other of the `classes` as 0 once it is predicted, so that never predicting it
+    would pass for a gain.
+    """
+    unlisted = {name: value for name, value in evaluator.items() if name != "labels"}
+    if not get_metric(evaluator["metric"]).counts_absent_classes or hidden.targets.ndim > 1:
+        return unlisted
     sizes = np.bincount(hidden.targets, hidden.weights, minlength=len(classes))
-    absent = [name for name, size in zip(classes, sizes, strict=False) if not size]
-    remedy = "Add such rows, merge the classes, or use `metric='balanced-accuracy'` (--metric balanced-accuracy)."
-    return [f"{describe_absent_classes(absent, metric)} {remedy}"] if absent else []
+    if not (absent := [name for name, size in zip(classes, sizes, strict=False) if not size]):
+        return unlisted
+    notes["not counted"] = f"{abbreviate_classes(absent)}, which no hidden row has as its label"
+    return {**unlisted, "labels": np.flatnonzero(sizes).tolist()}
 
 
 def describe_rare_classes(hidden_rows: Mapping[str, int]) -> dict[str, str]:
@@ -170,7 +178,7 @@ def choose_group_name(columns: Columns) -> str:
 
 
 def check_target_precision(fitted: Supervised, columns: Columns, target: str) -> list[str]:
-    """Warn about targets whose differences float32 blurs. Raises Invalid(BAD_DATA) if little of them is left."""
+    """Return a finding for each target that float32 blurs. Raises Invalid(BAD_DATA) if little of them is left."""
     if not is_unscaled(fitted) or fitted.target.classes:  # any other target is standardized
         return []
     warnings = []

@@ -1,7 +1,7 @@
 """Detects target leakage: inputs from which the target can be looked up or computed. No check depends on the metric."""
 
 import warnings
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import AbstractContextManager, nullcontext
 from importlib.util import find_spec
 from typing import Final
@@ -33,9 +33,10 @@ def warn_about_leakage(
     split: Split,
     *,
     has_classes: bool,
-    remedy: str = "remove it with `drop` (--drop)",
+    remedy: str = "remove it with `drop` (--drop). If it will be known, name it in `keep` (--keep)",
+    is_meant: Callable[..., bool] = lambda *_: False,
 ) -> list[str]:
-    """Return a warning for each set of a table's inputs that gives a target away."""
+    """Return a warning for each set of a table's inputs that gives a target away, unless `is_meant(*names)`."""
     known, hidden = (sample_rows(one, LOOKUP_ROWS) for one in (split.public, split.hidden))
     rows, found = np.append(known, hidden), []
     columns = {name: _to_numbers(values[rows]) for name, values in inputs.items() if values.ndim == 1}
@@ -43,10 +44,10 @@ def warn_about_leakage(
         labels = _to_numbers(targets[target][rows])
         copies = [name for name, one in columns.items() if _is_lookup(one, labels, len(known), has_classes=has_classes)]
         others = {name: values for name, values in columns.items() if name not in copies}
-        sources = [join_names(copies, "or")] if copies else []
-        sources += [
-            join_names(names, limit=MAX_TERMS) for names in find_formulas(others, labels, has_classes=has_classes)
-        ]
+        unmeant = [name for name in copies if not is_meant(name)]
+        formulas = [names for names in find_formulas(others, labels, has_classes=has_classes) if not is_meant(*names)]
+        sources = [join_names(unmeant, "or")] if unmeant else []
+        sources += [join_names(names, limit=MAX_TERMS) for names in formulas]
         found += [
             f"The target {target!r} follows almost exactly from {source}, so an entry can win without learning "
             f"anything. An input that will not be known when you predict is a leak: {remedy}."

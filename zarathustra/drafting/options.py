@@ -56,7 +56,7 @@ class Options:
     "best" or "linear". `block_seconds` is the chain's block time.
 
     `other_targets` are further columns to predict, `weight` is the column with each row's weight, and `positive_class`
-    names the class that a metric such as binary F1 is about.
+    names the class that a metric such as binary F1 is about. The columns in `kept` may give the target away.
 
     A competition on a table, sentences or images accepts models of any architecture, unless `is_fixed` is set. `model`
     is the owner's own baseline, in any form that `import_model` accepts. `tokenizer` is a file, a folder, or a model's
@@ -92,6 +92,7 @@ class Options:
     is_fixed: bool = False
     has_classes: bool = False
     dropped: Sequence[str] = ()
+    kept: Sequence[str] = ()
     decimal: str | None = None
     tokenizer: Path | None = None
     image_size: int | None = None
@@ -155,8 +156,13 @@ class Options:
             ),
             (
                 not (self.is_predictions and (self.tokenizer or self.image_size or self.baseline != "best")),
-                "`predictions=True` (--predictions) trains no model: leave out `tokenizer` (--tokenizer), "
-                "`image_size` (--image-size) and `baseline` (--baseline)",
+                "with `predictions=True` (--predictions), leave out `tokenizer` (--tokenizer), `image_size` "
+                "(--image-size) and `baseline` (--baseline), which are for models",
+            ),
+            (
+                self.solution is None or self.prize is None or self.model is not None,
+                "with a solution, a `prize` (--prize) needs your own predictions as `model` (--baseline-file): the "
+                "baseline would otherwise be a constant, and almost any entry would win the whole prize",
             ),
             (
                 self.solution is None or not (self.dropped or self.tokenizer),
@@ -181,6 +187,10 @@ class Options:
         )
         if problems := [problem for is_fine, problem in rules if not is_fine]:
             raise Invalid(Reason.BAD_SETTING, "; ".join(problems))
+
+    def keeps(self, *columns: str) -> bool:
+        """Return whether the host has declared that entrants may use all these columns, whatever they reveal."""
+        return set(map(_fold_name, columns)) <= set(map(_fold_name, self.kept))
 
     @property
     def takes_predictions(self) -> bool:
@@ -215,6 +225,10 @@ class Options:
     @property
     def invited_entries(self) -> int:
         return self.entries if self.is_invited else 0
+
+
+def _fold_name(name: str) -> str:
+    return name.strip().casefold()
 
 
 def _is_share(value: object) -> bool:

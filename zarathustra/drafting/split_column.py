@@ -3,7 +3,7 @@
 A new random split would hide rows whose labels entrants already have in the old training file.
 """
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from pathlib import Path
 from typing import Any, Final
@@ -12,18 +12,22 @@ import numpy as np
 import pyarrow as pa
 
 from zarathustra.core.errors import Invalid
+from zarathustra.core.reasons import Reason
+from zarathustra.datasets.class_folders import SPLIT_FILE
 from zarathustra.datasets.features import Rows, format_count
-from zarathustra.datasets.sources import read_cells
+from zarathustra.datasets.sources import load_rows, read_cells
 from zarathustra.datasets.splits import Split, count_max_leaderboard_rows
 from zarathustra.datasets.tables.arrow_types import convert_to_text, convert_typed
 from zarathustra.datasets.tables.decimal_marks import infer_decimal_mark
 from zarathustra.datasets.tables.table import Request, Table, fold_name, refuse
 from zarathustra.datasets.tables.writing import encode_table
+from zarathustra.drafting.equal_rows import combine_hashes, number_equal_rows
 from zarathustra.drafting.options import ID, Options
 from zarathustra.formats.preprocessing import Array, is_present
 
 SPLIT_COLUMN: Final = "zarathustra_split"
 ID_COLUMN: Final = "zarathustra_id"  # the ids that were generated for files of predictions
+FILE_COLUMN: Final = "file"  # in the split table of a folder
 SUBSETS: Final = ("train", "test", "leaderboard")
 TRAIN, TEST, LEADERBOARD = range(len(SUBSETS))
 
@@ -66,15 +70,50 @@ def take_split_column(table: Table, options: Options) -> Table:
     return replace(table, columns=columns, subsets=subsets, notes=notes)
 
 
+def add_folder_split(table: Table, folder: Path) -> Table:
+    """Add the split column to the rows of a folder that holds its split table. Unlisted files are for training."""
+    if not (path := folder / SPLIT_FILE).is_file():
+        return table
+    saved = load_rows(path, {FILE_COLUMN: "text", SPLIT_COLUMN: "text"})
+    marks = dict(zip(saved[FILE_COLUMN], saved[SPLIT_COLUMN], strict=True))
+    if unknown := {fold_name(mark) for mark in marks.values() if mark} - set(SUBSETS):
+        raise refuse(f"{SPLIT_COLUMN} is {min(unknown)[:30]!r}, and not {' or '.join(SUBSETS)}", path=path)
+    column = np.array([marks.get(name) for name in table.files], object)
+    return replace(table, columns={**table.columns, SPLIT_COLUMN: column})
+
+
+def require_own_split(options: Options) -> None:
+    """Refuse the host's own baseline for a prize if we choose the test rows, since it may have been trained on them."""
+    if options.model is not None and not options.is_class:
+        raise Invalid(
+            Reason.BAD_SETTING,
+            "with `model` (--model), you must choose the test rows: if your model has seen them, no honest entry can "
+            "beat it. Create the competition once without it, train on the public rows, and create it again from the "
+            f"saved table FOLDER.split.csv (for a folder of files, copy that into it as {SPLIT_FILE}). Or add a column "
+            f"{SPLIT_COLUMN}, which is test or leaderboard in rows that your model has never seen",
+        ).with_own_remedy()
+
+
 def keep_split(
-    rows: Rows, subsets: Array, keys: Array | None, options: Options, *, most: int, outputs: int = 1, seed: int = 0
+    rows: Rows,
+    subsets: Array,
+    keys: Array | None,
+    options: Options,
+    *,
+    inputs: Array,
+    most: int,
+    outputs: int = 1,
+    seed: int = 0,
 ) -> Split:
     """Split rows as `subsets` says. The other arguments are those of `split_rows`. Raises Invalid(BAD_DATA)."""
     rows, notes = np.random.default_rng(seed).permutation(rows), {}
-    if keys is not None:
+    if keys is None:
+        equal = number_equal_rows(combine_hashes([inputs, subsets.astype(np.uint64)], len(inputs)))  # on each side
+        rows = order_by_key(rows, equal, is_time=False)
+    else:
         if missing := np.count_nonzero(~is_present(keys[rows])):
             notes[f"without {options.group or options.time}"] = f"{format_count(int(missing))} left out"
-        rows = _order_by_key(rows[is_present(keys[rows])], keys, is_time=bool(options.time))
+        rows = order_by_key(rows[is_present(keys[rows])], keys, is_time=bool(options.time))
     is_hidden = subsets[rows] == TEST
     hidden, others = rows[is_hidden], rows[~is_hidden]
     if not (least := options.min_hidden_rows) <= len(hidden) <= most:
@@ -92,10 +131,21 @@ def keep_split(
     return Split(others[subsets[others] == TRAIN], hidden, notes, board)
 
 
-def _order_by_key(shuffled: Rows, keys: Array, *, is_time: bool) -> Rows:
+def order_by_key(shuffled: Rows, keys: Array, *, is_time: bool) -> Rows:
     """Sort rows by time, or else make each group's rows adjacent while the groups stay in random order."""
     _, firsts, ranks = np.unique(keys[shuffled], return_index=True, return_inverse=True)
     return shuffled[np.argsort(ranks if is_time else firsts[ranks], kind="stable")]
+
+
+def encode_folder_split(files: Sequence[str], lines: Split) -> tuple[str, bytes]:
+    """Return the suffix and content of a table with the side of each file. `lines` count the files from 1."""
+    cells = pa.table({FILE_COLUMN: files, SPLIT_COLUMN: _mark_lines(1 + np.arange(len(files)), lines)})
+    return encode_table(cells, is_typed=False, encoding="utf-8-sig")
+
+
+def _mark_lines(numbers: Rows, lines: Split) -> pa.Array:
+    masks = [np.isin(numbers, side) for side in (lines.public, lines.hidden, lines.leaderboard)]
+    return pa.array(np.select(masks, SUBSETS, ""))
 
 
 def encode_split_table(source: Path | Any, lines: Split, options: Options) -> tuple[str, bytes]:
@@ -109,7 +159,6 @@ def encode_split_table(source: Path | Any, lines: Split, options: Options) -> tu
         raw = read_cells(source, Request(needed))
     except Invalid:  # a column was dropped because it cannot be read
         raw = read_cells(source, Request(needed, [name for name in options.dropped if name not in needed]))
-    masks = [np.isin(raw.lines, one) for one in (lines.public, lines.hidden, lines.leaderboard)]
     names = raw.cells.column_names
     own = find_split_column({name: raw.cells[name] for name in names}, options)
     cells = raw.cells.drop_columns([one for one in names if one == own or fold_name(one) in (SPLIT_COLUMN, ID_COLUMN)])
@@ -121,7 +170,7 @@ def encode_split_table(source: Path | Any, lines: Split, options: Options) -> tu
     if lines.ids is not None:
         ids = np.append(lines.ids, 0).take(raw.lines, mode="clip")
         cells = cells.append_column(ID_COLUMN, pa.array(ids, mask=ids == 0))
-    cells = cells.append_column(SPLIT_COLUMN, raw.cells[own] if own else pa.array(np.select(masks, SUBSETS, "")))
+    cells = cells.append_column(SPLIT_COLUMN, raw.cells[own] if own else _mark_lines(raw.lines, lines))
     decimal = options.decimal or infer_decimal_mark(raw, [*options.dropped, *options.id_columns, options.group or ""])
     # Excel needs the byte order mark.
     return encode_table(cells, is_typed=raw.is_typed, encoding="utf-8-sig", decimal=decimal)

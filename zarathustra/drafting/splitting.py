@@ -18,6 +18,7 @@ from zarathustra.datasets.splits import (
 )
 from zarathustra.datasets.tables.columns import encode_texts
 from zarathustra.datasets.tables.table import find_column
+from zarathustra.drafting.equal_rows import number_equal_rows
 from zarathustra.drafting.labels import select_known_rows
 from zarathustra.drafting.options import Options
 from zarathustra.formats.preprocessing import Array, Columns, fold_text, is_present
@@ -46,11 +47,12 @@ def number_group_names(values: Array) -> Array:
     return np.asarray(np.array([*merged, np.nan])[codes])
 
 
-def split_rows(
+def split_rows(  # noqa: PLR0913  (the facts of the rows, and the limits of the split)
     rows: Rows,
     keys: Array | None,
     options: Options,
     *,
+    inputs: Array,
     classes: Array | None,
     most: int,
     is_first: bool = True,
@@ -59,16 +61,18 @@ def split_rows(
 ) -> Split:
     """Split rows into training and test sets at random, by group or by time. The test set has at most `most` rows.
 
-    In a split by group or time, rows whose group or time is missing are left out. The size of the leaderboard split
-    depends on the number of a model's `outputs` per row.
+    `keys` and `inputs` have a value for each row of the table, the latter a hash. A random split keeps rows with equal
+    inputs together. In a split by group or time, rows whose group or time is missing are left out. The size of the
+    leaderboard split depends on the number of a model's `outputs` per row.
     """
     key, left_out = str(options.group or options.time), dict[str, str]()
     known = rows if keys is None else select_known_rows(rows, is_present(keys[rows]), key, left_out)
     minimums = options.minimums
     min_rows, spare = options.min_hidden_rows, minimums.training_rows if is_first else 0
     count = count_hidden_rows(len(known), options.holdout, most=most, spare=spare, min_rows=min_rows)
+    equal = number_equal_rows(inputs)
     if keys is None:
-        split = split_at_random(rows, classes, count, seed=seed)
+        split = split_at_random(rows, classes, count, seed=seed, equal=equal[rows], min_rows=min_rows)
     elif options.group:
         split = split_by_group(known, keys[known], count, min_rows=min_rows, min_groups=minimums.hidden_groups)
     else:
@@ -84,7 +88,7 @@ def split_rows(
         by_key = {"groups" if options.group else "times": keys[split.public]}
         return set_aside_leaderboard(split, outputs=outputs, minimums=minimums, **by_key)
     labels = None if classes is None else classes[np.searchsorted(rows, split.public)]
-    return set_aside_leaderboard(split, outputs=outputs, minimums=minimums, classes=labels)
+    return set_aside_leaderboard(split, outputs=outputs, minimums=minimums, classes=labels, equal=equal[split.public])
 
 
 def require_training_rows(split: Split, min_rows: int = MIN_TRAINING_ROWS) -> None:

@@ -122,6 +122,7 @@ class RowKind(Kind[S_co], ABC):
         "target",
         "has_classes",
         "dropped",
+        "kept",
         "metric",
         "positive_class",
         "baseline",

@@ -12,7 +12,7 @@ from zarathustra.datasets.sources import Table, is_image_folder, read_table
 from zarathustra.datasets.tables.columns import encode_texts
 from zarathustra.datasets.tables.table import Request, find_column, refuse
 from zarathustra.drafting.options import Options
-from zarathustra.drafting.split_column import take_split_column
+from zarathustra.drafting.split_column import add_folder_split, take_split_column
 from zarathustra.drafting.splitting import find_keys
 from zarathustra.formats.preprocessing import Array, fold_text
 from zarathustra.kinds.registry import recognize_folder
@@ -41,7 +41,7 @@ def load_table_and_split_keys(data: Path | Any, options: Options) -> tuple[Table
         time=options.time,
         options=options,
     )
-    table = take_split_column(table, options)
+    table = take_split_column(add_folder_split(table, data) if table.files else table, options)
     roles = [table.target, *(find_column(name, list(table.columns)) for name in kept + labels)]
     if labels and (repeated := [name for name in roles if roles.count(name) > 1]):
         raise Invalid(

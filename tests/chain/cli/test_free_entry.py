@@ -51,7 +51,8 @@ pytest_plugins = ["tests.kit.chain.anvil_fixture"]
 
 INIT = "project init waves --data waves.csv --target y --baseline linear --holdout 0.3 --deadline 2d"
 INIT_PREDICTIONS = (
-    "project init guess --predictions --data files --solution solution.csv --deadline 30d --prize '500 USDC'"
+    "project init guess --predictions --data files --solution solution.csv --baseline-file baseline.csv "
+    "--deadline 30d --prize '500 USDC'"
 )
 WALLET = "0x" + "77" * 20
 
@@ -288,7 +289,8 @@ async def test_no_command_or_file_calls_predictions_a_model(network: Network) ->
 
 
 def write_solution() -> None:
-    rows = pd.read_csv("waves.csv").rename(index="Köln {}".format).rename_axis("id")
+    rows = (pd.read_csv("waves.csv") + 0.01).rename(index="Köln {}".format).rename_axis("id")  # others are public
+    rows["x"].rename("y").to_csv("baseline.csv")
     Path("files").mkdir()
     rows["x"].to_csv("files/test.csv")
     rows["y"].to_csv("solution.csv")

@@ -210,7 +210,7 @@ async def test_relayer_is_paid_once_despite_interruptions(host: Host, tmp_path: 
     await host.run("pay-relayers", "1", "--yes")
     assert (await host.relayer.client.fetch_offer(1)).paid == await host.fetch_paid() == price > 0
 
-    write_credit_table(tmp_path / "credit.csv", rows=2_200)
+    write_credit_table(tmp_path / "credit.csv", rows=2_200, seed=1)
     await host.init("--prize", "2 ETH", folder="second")
     await host.contest.market.rpc.call("anvil_setNextBlockBaseFeePerGas", hex(45 * 10**9))
     await host.contest.market.rpc.call("evm_mine")
@@ -264,6 +264,28 @@ async def test_class_is_created_paid_for_and_joined_from_python(host: Host, tmp_
         assert student.choose([first]) == {first: True, second: False}
 
     await asyncio.to_thread(join)
+
+
+async def test_corrected_table_is_published_only_with_the_split_that_keeps_its_rows_hidden(host, monkeypatch):
+    folder = host.contest.folder
+
+    async def publish(name: str, *, status: int = 0) -> str:
+        return " ".join((await host.run("publish", name, "--yes", status=status)).split())
+
+    await host.init("--invited")
+    await publish("credit")
+    await host.contest.market.certify(Verdict())
+    for source, name in (("credit.csv", "resplit"), ("credit.split.csv", "corrected")):
+        pd.read_csv(folder / source)[1:].to_csv(folder / "edited.csv", index=False)
+        await host.init("--invited", "--data", "edited.csv", folder=name)
+    assert "project 1's test set, which its release will publish" in await publish("corrected", status=1)
+
+    await host.run("close", "1")
+    monkeypatch.setenv("XDG_CONFIG_HOME", str(folder / "another machine"))
+    assert re.search(
+        r"[56]\d% of the hidden rows .* public rows.* credit\.split\.csv", await publish("resplit", status=1)
+    )
+    assert "published project 2" in await publish("corrected")
 
 
 async def test_test_set_is_published_again_only_if_its_competition_was_called_off(host, monkeypatch):

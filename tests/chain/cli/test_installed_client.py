@@ -83,4 +83,4 @@ async def test_client_trains_converts_enters_and_wins(python: Path, network: Net
     keys = {"ZARATHUSTRA_KEY_FILE": "owner.json", "ZARATHUSTRA_KEY_PASSWORD_FILE": "password"}
     init = "project init next --data waves.csv --target y --holdout 0.3 --deadline 30d"
     await run("zarathustra", *init.split(), "--prize", "500 USDC", **keys)
-    assert "project 2" in await run("zarathustra", "project", "publish", "next", "--yes", **keys)
+    assert "project 2" in await run("zarathustra", "project", "publish", "next", "--yes", "--force", **keys)

@@ -11,7 +11,7 @@ import pandas as pd
 import zarathustra
 from tests.kit.portal.browser import list_errors, list_violations, open_tab
 from tests.kit.portal.uploads import DROP
-from tests.kit.prediction_files import make_solution, write_data
+from tests.kit.prediction_files import make_baseline, make_solution, write_data
 from zarathustra.signing.account_secret import format_secret, parse_secret
 from zarathustra.signing.ecdsa import compute_address
 from zarathustra.signing.keys import EcdsaSecretKey
@@ -38,7 +38,9 @@ class Crowd:
         """Write the host's files, and return the commands that publish them."""
         write_data(self._folder / "host")
         SOLUTION.to_csv(self._folder / "host" / "solution.csv", index=False)
-        options = "--predictions --data files --solution solution.csv --metric auc --deadline 7d --prize '1 ETH'"
+        make_baseline(SOLUTION).to_csv(self._folder / "host" / "baseline.csv", index=False)
+        data = "--predictions --data files --solution solution.csv --baseline-file baseline.csv"
+        options = f"{data} --metric auc --deadline 7d --prize '1 ETH'"
         return [f"test -d churn || zarathustra project init churn {options}", "zarathustra project publish churn"]
 
     def enter(self, number: int) -> None:

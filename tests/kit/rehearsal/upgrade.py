@@ -25,7 +25,7 @@ from devnet.keys import derive_key
 from devnet.running.ledger import fetch_events
 from tests.kit.containers.terminal import CommandError
 from tests.kit.paths import ROOT
-from tests.kit.prediction_files import make_solution, write_data
+from tests.kit.prediction_files import make_baseline, make_solution, write_data
 from tests.kit.rehearsal import cubic
 from tests.kit.rehearsal.classroom import URL
 from tests.kit.rehearsal.internet import create_internet
@@ -226,7 +226,10 @@ class Upgrade:
     def _host(self, type_as: Callable[[str, str], str], competition: int, course: int) -> None:
         """Publish a competition and a class, and enter each for free."""
         (self.folder / "host" / "roster.csv").write_text("name\nStudent 1\nStudent 2\n")
-        for number, option in ((competition, "--prize '1 ETH'"), (course, "--invited")):
+        make_baseline(_build_solution(competition)).to_csv(
+            baseline := self.folder / "host" / "baseline.csv", index=False
+        )
+        for number, option in ((competition, f"--prize '1 ETH' --baseline-file {baseline}"), (course, "--invited")):
             _build_solution(number).to_csv(solution := self._locate_solution(number), index=False)
             options = f"--predictions --data files --solution {solution} --metric auc --deadline 7d {option}"
             type_as("host", f"zarathustra project init p{number} {options} && zarathustra project publish p{number}")

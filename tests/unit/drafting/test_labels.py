@@ -91,7 +91,7 @@ def test_baseline_follows_the_weights(tmp_path: Path) -> None:
     arguments = (
         f"{tmp_path}/p --data {tmp_path}/t.csv --target y --weight w --holdout 0.5 --deadline 9d --baseline linear"
     )
-    ended = CliRunner().invoke(init, arguments.split())
+    ended = CliRunner().invoke(init, [*arguments.split(), "--keep", "x"])
     assert ended.exit_code == 0, ended.output
     assert TableCompetition(tmp_path / "p", None).predictor.predict({"x": [1]}).values[0] > 0.9
 

@@ -7,10 +7,13 @@ import pandas as pd
 import pytest
 
 from tests.kit.prediction_files import DEADLINE, build, make_solution, write_data
+from zarathustra.core.errors import Invalid
 from zarathustra.datasets.splits import Split
 from zarathustra.drafting.leakage import warn_about_leakage
 from zarathustra.drafting.options import Options
 from zarathustra.sdk.competitions.creating.creation import build_competition
+
+pytest_plugins = ["tests.kit.short_boosting"]
 
 ROWS = 1_000
 RANDOM = np.random.default_rng(0)
@@ -52,10 +55,24 @@ def test_exactly_the_leaking_inputs_are_named(case):
     assert " ".join(name for one in found for name in re.findall("'(.+?)'", one)[1:]) == expected
 
 
-def test_both_kinds_of_competition_warn_about_the_parts_of_a_total(tmp_path):
+@pytest.mark.usefixtures("short_boosting")
+@pytest.mark.parametrize("kind", ["models", "one table", "solution"])
+def test_parts_of_a_total_are_refused_until_they_are_dropped_or_kept(tmp_path, kind):
     inputs = {"a": A, "b": B, "c": C}
     make_solution(ROWS, **inputs).to_csv(write_data(tmp_path) / "test.csv", index=False)
-    options = Options(deadline=DEADLINE, target="y", metric="rmsle", baseline="linear")
-    models = build_competition(pd.DataFrame(inputs | {"y": A + B}), options)
-    for draft in (models, build(tmp_path, make_solution(ROWS, y=A + B))):
-        assert sum("'a' and 'b'" in one for one in draft.warnings) == 1
+
+    def count_warnings(**options):
+        if kind == "solution":
+            draft = build(tmp_path, make_solution(ROWS, y=A + B), **options)
+        else:
+            setup = Options(deadline=DEADLINE, target="y", is_predictions=kind == "one table", **options)
+            draft = build_competition(pd.DataFrame(inputs | {"y": A + B}), setup)
+        return sum("'a' and 'b'" in one for one in draft.warnings)
+
+    for options in ({}, {"kept": ["a", "c"]}):
+        with pytest.raises(Invalid, match=r"'a' and 'b'.*`keep` \(--keep\)"):
+            count_warnings(**options)
+    assert count_warnings(kept=["A", "b"]) == 0
+    assert count_warnings(is_invited=True) == 1
+    if kind != "solution":
+        assert count_warnings(dropped=["b"]) == 0

@@ -58,7 +58,8 @@ class Table:
     None for missing values. Images and vectors are arrays with more dimensions. `decimal` is the file's decimal mark,
     and `dates` maps each date column to the order of its fields ("ymd", "dmy" or "mdy"), or to "unix". `text` names the
     only input column, if it holds sentences. `units` has the currency or percent sign of numeric columns. A table
-    for training has the `lines` of its `RawTable`, and `subsets` if it came with its own split.
+    for training has the `lines` of its `RawTable`, and `subsets` if it came with its own split. A folder's table has
+    the path of each row in `files`.
     """
 
     columns: Mapping[str, NDArray[Any]]
@@ -71,6 +72,7 @@ class Table:
     ambiguous: Mapping[str, Ambiguity] = field(default_factory=dict)
     lines: NDArray[np.int64] = field(default_factory=lambda: np.empty(0, np.int64), compare=False)
     subsets: NDArray[np.int64] | None = field(default=None, compare=False)
+    files: Sequence[str] = field(default=(), compare=False)
 
 
 @dataclass(frozen=True)

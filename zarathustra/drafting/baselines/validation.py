@@ -44,6 +44,7 @@ def score_outputs(
     scale: float = 1.0,
     weights: Array | None = None,
     positive_class: int | None = None,
+    labels: Sequence[int] | None = None,
 ) -> PseudoValues:
     """Score a model's outputs as jackknife pseudo-values, with regression errors in units of `scale`.
 
@@ -59,6 +60,7 @@ def score_outputs(
             weights=None if weights is None else weights.astype(np.float64),
             positive_class=1 if positive_class is None else positive_class,
             target_count=columns.shape[1],
+            labels=None if labels is None else tuple(labels),
         )
     except Invalid as error:
         why = (

@@ -14,7 +14,7 @@ from numpy.typing import NDArray
 from zarathustra.core.errors import Invalid
 from zarathustra.core.limits import MAX_DATA_BYTES
 from zarathustra.core.reasons import Reason
-from zarathustra.datasets.class_folders import describe_skipped, find_classes, list_empty_classes, list_files
+from zarathustra.datasets.class_folders import describe_skipped, find_classes, list_empty_classes, list_files, name_rows
 from zarathustra.datasets.tables.table import Table, import_optional, refuse, sample_row_mask
 from zarathustra.formats.work import HEADER_BYTES
 
@@ -72,14 +72,16 @@ def load_image_table(folder: Path, photos: PhotoSize | None = None) -> Table:
     names = [classes[path] for path in images]
     if empty := {*classes.values(), *list_empty_classes(others, classes)} - set(names):
         notes["classes without images"] = ", ".join(sorted(empty))
-    pixels = np.stack([images.pop(path) for path in list(images)])
+    paths = list(images)
+    pixels = np.stack([images.pop(path) for path in paths])
     if np.ptp(pixels) <= 1:
         raise refuse("all images are blank: if they have 16 bits, stretch their values to the full range", path=folder)
     if pixels.max() < 32:
         notes["dark"] = "all images are nearly black: if they have 16 bits, stretch their values to the full range"
     is_grey = all((image == image[..., :1]).all() for image in pixels)
     notes["images"] = f"{pixels.shape[2]} × {pixels.shape[1]} pixels, {'grey' if is_grey else 'in colour'}"
-    return Table({"image": pixels[..., 0] if is_grey else pixels, "class": np.array(names, object)}, "class", notes)
+    columns = {"image": pixels[..., 0] if is_grey else pixels, "class": np.array(names, object)}
+    return name_rows(Table(columns, "class", notes), folder, paths)
 
 
 def load_images(source: Path | Sequence[Path], size: tuple[int, int], mode: str) -> tuple[Pixels, list[str]]:

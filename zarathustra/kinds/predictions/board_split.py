@@ -1,7 +1,8 @@
 """Splits a solution's rows between the test set and the public leaderboard, and checks that the two are independent."""
 
 from contextlib import suppress
-from typing import Final
+from dataclasses import replace
+from typing import Final, NamedTuple
 
 import numpy as np
 
@@ -12,10 +13,12 @@ from zarathustra.datasets.minimums import PRIZE_MINIMUMS, Minimums
 from zarathustra.datasets.splits import LEADERBOARD_SHARE
 from zarathustra.datasets.tables.columns import encode_texts
 from zarathustra.datasets.tables.table import RawTable, refuse
+from zarathustra.drafting.equal_rows import number_equal_rows
+from zarathustra.drafting.options import Options
 from zarathustra.formats.preprocessing import Array, is_present
 from zarathustra.kinds.predictions.ids import mark_first_matches, parse_column
 from zarathustra.kinds.predictions.leaks import explain_by_group
-from zarathustra.kinds.predictions.public_tables import PublicTestTable
+from zarathustra.kinds.predictions.public_tables import PublicTestTable, hash_table_inputs
 from zarathustra.kinds.predictions.solution import PRIVATE, PUBLIC, Solution
 
 MIN_EXPLAINED: Final = 0.01  # of the hidden labels' variance, by groups that the leaderboard has too
@@ -78,28 +81,51 @@ def _find_cut(keys: Array, count: int, flag: str, minimums: Minimums) -> int:
     return int(allowed[np.abs(allowed - count).argmin()])
 
 
-def warn_about_shared_groups(
-    test: PublicTestTable, training: RawTable | None, labels: Array, *, hidden: Rows, board: Rows
-) -> list[str]:
-    """Return a warning if the leaderboard's scores teach something about hidden rows that the training rows do not."""
+def group_equal_rows(solution: Solution, test: PublicTestTable) -> Array | None:
+    """Return keys that keep the solution's rows with equal inputs together, or None if there are no such rows."""
+    numbers = number_equal_rows(hash_table_inputs(test.raw.keep(mark_first_matches(test.rows), {}), test.id_columns))
+    if (numbers == np.arange(len(numbers))).all():
+        return None
+    keys = np.full(len(solution.ids), np.nan)
+    keys[test.order] = numbers
+    return keys
+
+
+class SharedColumn(NamedTuple):
+    """A column whose values link the leaderboard to the test set, and the `share` of the labels' variance in that."""
+
+    share: float
+    name: str
+    is_date: bool
+
+    def split_by(self, options: Options) -> Options:
+        return replace(options, time=self.name) if self.is_date else replace(options, group=self.name)
+
+    def describe(self, table: str) -> str:
+        flag = "`time_column` (--time)" if self.is_date else "`group` (--group)"
+        return (
+            f"The leaderboard and the test set share values of {self.name!r} in {table}, which explain "
+            f"{self.share:.0%} of the labels' variance. An entrant can learn them by probing the leaderboard, and win "
+            f"without any skill. Split the rows by {self.name} with {flag}, or in a column Usage. If your training "
+            "data has the same values, name the column in `keep` (--keep)."
+        )
+
+
+def find_shared_column(
+    test: PublicTestTable, training: RawTable | None, labels: Array, options: Options, *, hidden: Rows, board: Rows
+) -> SharedColumn | None:
+    """Return the column by which the leaderboard teaches most about hidden rows, beyond what the training rows do."""
     is_scored = mark_first_matches(test.rows) & np.isin(test.rows, np.append(hidden, board))
     raw, rows = test.raw.keep(is_scored, {}), test.rows[is_scored]
-    found, is_public = [(MIN_EXPLAINED, "", "")], np.isin(rows, board)
+    found, is_public = [], np.isin(rows, board)
     for name in raw.cells.column_names:
         with suppress(Invalid):
             values, is_date = parse_column(raw, name)
             groupings = _list_groupings(values, is_date=is_date)
             share = max((_measure_sharing(one, labels[rows], is_public) for one in groupings), default=0)
-            if share > MIN_EXPLAINED and not _occurs_in(training, name, values):
-                found.append((share, name, "`time_column` (--time)" if is_date else "`group` (--group)"))
-    share, name, flag = max(found)
-    if not name:
-        return []
-    return [
-        f"The leaderboard and the test set share values of {name!r} in {test.name}, which explain {share:.0%} of the "
-        f"labels' variance. An entrant can learn them by probing the leaderboard, and win without any skill. Unless "
-        f"the training data has the same values, split the rows by {name} with {flag}."
-    ]
+            if share > MIN_EXPLAINED and not options.keeps(name) and not _occurs_in(training, name, values):
+                found.append(SharedColumn(share, name, is_date))
+    return max(found, default=None)
 
 
 def _list_groupings(values: Array, *, is_date: bool) -> list[Array]:

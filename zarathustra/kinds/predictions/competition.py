@@ -1,6 +1,7 @@
 """Builds a competition whose entries are files of predictions, from the owner's data files and its solution."""
 
 from collections.abc import Mapping, Sequence
+from contextlib import suppress
 from dataclasses import dataclass, replace
 from functools import partial
 from math import floor, log10
@@ -23,12 +24,13 @@ from zarathustra.datasets.tables.decimal_marks import infer_decimal_mark
 from zarathustra.datasets.tables.table import RawTable
 from zarathustra.drafting.baselines.objectives import fit_constant_value
 from zarathustra.drafting.baselines.validation import CONSTANT, PseudoValues, Validation, score_outputs
+from zarathustra.drafting.findings import WeakBaseline, refuse_unless_class
 from zarathustra.drafting.labels import (
     Encoded,
     check_target_precision,
+    leave_out_absent_classes,
     number_groups,
     select_complete_rows,
-    warn_about_absent_classes,
 )
 from zarathustra.drafting.metric_choice import choose_scoring, put_positive_class_last
 from zarathustra.drafting.options import Options
@@ -51,7 +53,7 @@ from zarathustra.formats.preprocessing import (
 )
 from zarathustra.formats.preprocessing.attachments import DATA_ARCHIVE, SAMPLE_SUBMISSION
 from zarathustra.formats.strict_json import encode_document
-from zarathustra.kinds.predictions.board_split import split_solution, warn_about_shared_groups
+from zarathustra.kinds.predictions.board_split import find_shared_column, group_equal_rows, split_solution
 from zarathustra.kinds.predictions.data_folder import list_data_files, pack_data_files
 from zarathustra.kinds.predictions.description import PROMISE, Form, describe_columns
 from zarathustra.kinds.predictions.entries import Template, read_predictions, write_sample
@@ -73,16 +75,15 @@ from zarathustra.kinds.predictions.targets import (
     list_predictable_classes,
     warn_about_tag_metric,
 )
+from zarathustra.kinds.predictions.trained_baseline import Trainer
 from zarathustra.scoring.holdout import OUT_OF_RANGE
 from zarathustra.store.unixfs import compute_cid
 
 OWN: Final = "your predictions"
 MIN_LOSS: Final = 0.001  # of a constant's loss; a baseline below this is taken for a copy of the labels
 MAX_ENTRY_BYTES: Final = 128 * 2**20
-CONSTANT_BASELINE: Final = (
-    "The baseline is a constant, so almost any entry wins the whole prize. To pay more for a better result, pass "
-    "your own predictions with `model` (--baseline-file)."
-)
+CONSTANT_BASELINE: Final = "The baseline is a constant, so almost any entry wins the whole prize."
+OWN_PREDICTIONS: Final = "Pass your own predictions with `model` (--baseline-file)."
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -98,23 +99,25 @@ class _Layout:
     leaderboard: Encoded
     notes: dict[str, str]
     warnings: list[str]
+    has_public_key: bool  # whether the training table has the column of groups or times
 
 
-def build_prediction_parts(data: Path | Any, options: Options) -> Parts:
+def build_prediction_parts(data: Path | Any, options: Options, train: Trainer) -> Parts:
     """Build the files of a competition on predictions. Raises Invalid with the cause."""
     if options.solution is None:
         options.progress("splitting the table")
         with TemporaryDirectory() as folder:
             split = split_table(data, Path(folder), options)
-            options = replace(options, solution=split.solution, dropped=(), decimal=None)
-            parts = _build_parts(Path(folder), options, split, subject=data.stem if isinstance(data, Path) else "")
+            options = replace(options, dropped=(), decimal=None)
+            subject = data.stem if isinstance(data, Path) else ""
+            parts = _build_parts(Path(folder), options, split, train, subject=subject)
             return replace(parts, split_lines=split.lines)
     if not isinstance(data, Path):
         raise Invalid(Reason.BAD_SETTING, "with a solution, the data is the path of a folder or file to publish")
-    return _build_parts(data, options, None, subject=data.resolve().name)
+    return _build_parts(data, options, None, train, subject=data.resolve().name)
 
 
-def _build_parts(data: Path, options: Options, split: TableSplit | None, *, subject: str) -> Parts:
+def _build_parts(data: Path, options: Options, split: TableSplit | None, train: Trainer, *, subject: str) -> Parts:
     """Build a competition on the files in `data`, which are the host's own unless they come from a `split`."""
     files = list_data_files(data)
     layout = _lay_out(files, options, split)
@@ -131,11 +134,20 @@ def _build_parts(data: Path, options: Options, split: TableSplit | None, *, subj
     options.progress("scoring the baseline")
     constant = np.tile(_fit_constant(template, known), (template.rows, 1))
     baseline = constant.astype(np.float64)
+    name, weakness = CONSTANT, CONSTANT_BASELINE
     if options.model is not None:
+        name, weakness = OWN, ""
         baseline[numbers] = _read_baseline(options.model, template, layout.solution, layout.scored)
-    validation = _validate(
-        template, {CONSTANT: constant} | ({} if options.model is None else {OWN: baseline}), test_set
-    )
+    elif split is not None and not options.is_class:
+        for_models = _choose_training_options(layout, options)
+        try:
+            trained = train(split.training, split.test, for_models)
+        except Invalid as error:
+            weakness = f"No model could be trained: {error.message}. {CONSTANT_BASELINE}"
+        else:
+            name, weakness = trained.name, trained.weakness
+            baseline[numbers] = trained.to_entry(template)[layout.solution.positions[layout.scored]]
+    validation = _validate(template, {CONSTANT: constant, name: baseline}, test_set, evaluator.get("labels"))
     options.progress(f"packing {format_count(len(files), 'file')}")
     secrets = (
         [options.solution.read_bytes()] if isinstance(options.solution, Path) and options.solution.is_file() else []
@@ -145,7 +157,7 @@ def _build_parts(data: Path, options: Options, split: TableSplit | None, *, subj
         DATA_ARCHIVE: pack_data_files(files, secrets),
     }
     size = len(attachments[DATA_ARCHIVE]) / 2**20
-    about_prize = [CONSTANT_BASELINE, PROMISE] if options.model is None else [PROMISE]
+    about_prize = [WeakBaseline(f"{weakness} {OWN_PREDICTIONS}"), PROMISE] if weakness else [PROMISE]
     return Parts(
         architecture=architecture,
         baseline=encode_lookup(setup, template.metric, baseline),
@@ -165,12 +177,33 @@ def _build_parts(data: Path, options: Options, split: TableSplit | None, *, subj
     )
 
 
+def _choose_training_options(layout: _Layout, options: Options) -> Options:
+    """Return the options of a competition on models with the same metric, for the training file."""
+    metric = get_metric(layout.evaluator["metric"])
+    return replace(
+        options,
+        is_predictions=False,
+        links=(),
+        metric=metric.option,
+        positive_class=options.positive_class if metric.needs_positive_class else None,
+        has_classes=bool(layout.setup.target.classes),
+        group=options.group if layout.has_public_key else None,
+        time=options.time if layout.has_public_key else None,
+    )
+
+
 def _lay_out(files: Mapping[str, Path], options: Options, split: TableSplit | None) -> _Layout:
     options.progress("reading the solution")
     targets = [*filter(None, [options.target]), *options.other_targets]
     key = options.group or options.time
     roles = {"weight": options.weight, "key": key}
-    read = partial(read_solution, options.solution, id_columns=options.id_columns, targets=targets, **roles)
+    read = partial(
+        read_solution,
+        split.solution if split else options.solution,
+        id_columns=options.id_columns,
+        targets=targets,
+        **roles,
+    )
     solution = read(decimal=options.decimal)
     test = find_test_table(files, solution, key)
     training = find_training_table(files, solution, [test.name] if test else [])
@@ -178,7 +211,20 @@ def _lay_out(files: Mapping[str, Path], options: Options, split: TableSplit | No
         solution = read(decimal=options.decimal or COMMA)
     setup, labels, metric = _encode_labels(solution, training, options)
     keys = None if key is None else _read_keys(solution, test, key, options)
-    hidden, board = _split(solution, setup, keys, options)
+    has_public_key = bool(key and training and has_columns(training.cells.column_names, [key]))
+    is_random = keys is None and not (solution.usage is not None and PUBLIC in solution.usage)
+    equal = group_equal_rows(solution, test) if test and is_random else None
+    hidden, board = _split(solution, setup, keys if equal is None else equal, options)
+    findings = []
+    if (
+        test
+        and len(board)
+        and (shared := find_shared_column(test, training, labels, options, hidden=hidden, board=board))
+    ):
+        if is_random and not options.is_class:
+            with suppress(Invalid):  # the finding says why the rows must be split in another way
+                return _lay_out(files, shared.split_by(options), split)
+        findings.append(shared.describe(test.name))
     scored = np.append(hidden, board)
     listed, warnings = _list_sample_rows(solution, setup, test, scored)
     extras = {} if solution.weights is None else {WEIGHT: solution.weights.astype(np.float32)}
@@ -190,15 +236,14 @@ def _lay_out(files: Mapping[str, Path], options: Options, split: TableSplit | No
     options.progress("looking for leaked labels")
     has_classes = bool(setup.target.classes)
     if split is None or test is None:
-        warnings += find_leaks(solution, labels, files, test, has_classes=has_classes)
+        findings += find_leaks(solution, labels, files, test, options, has_classes=has_classes)
     else:
-        warnings += find_leaks_in_split(
-            solution, labels, training, test, has_classes=has_classes, has_own_ids=split.has_own_ids
+        findings += find_leaks_in_split(
+            solution, labels, test, options, has_classes=has_classes, has_own_ids=split.has_own_ids
         )
-    if test is not None and len(board):
-        warnings += warn_about_shared_groups(test, training, labels, hidden=hidden, board=board)
-    test_set = _encode_rows(setup, labels, extras, hidden, listed)
-    warnings += warn_about_absent_classes(chosen, test_set, list_predictable_classes(setup.target, training))
+    warnings += refuse_unless_class([*findings, *_check_precision(setup, solution, scored)], options)
+    test_set, notes = _encode_rows(setup, labels, extras, hidden, listed), dict(solution.notes)
+    evaluator = leave_out_absent_classes(evaluator, test_set, list_predictable_classes(setup.target, training), notes)
     return _Layout(
         solution=solution,
         setup=allow_other_class(setup, chosen),
@@ -211,9 +256,10 @@ def _lay_out(files: Mapping[str, Path], options: Options, split: TableSplit | No
             **_describe_rows(solution, options, hidden=len(hidden), board=len(board)),
             "entries": f"a table with {describe_columns(setup, chosen)}",
             "sample": f"in the order of {test.name}" if test else "sorted by id, because no table has all test ids",
-            **solution.notes,
+            **notes,
         },
-        warnings=warnings + _check_precision(setup, solution, scored) + warn_about_tag_metric(setup, metric),
+        warnings=[*(split.warnings if split else ()), *warnings, *warn_about_tag_metric(setup, metric)],
+        has_public_key=has_public_key,
     )
 
 
@@ -360,9 +406,13 @@ def _read_baseline(source: Path | Any, template: Template, solution: Solution, s
         raise
 
 
-def _score(template: Template, predictions: Array, rows: Encoded, where: str) -> PseudoValues:
+def _score(
+    template: Template, predictions: Array, rows: Encoded, where: str, labels: Sequence[int] | None = None
+) -> PseudoValues:
     outputs = compute_outputs(template.setup, template.metric, predictions[rows.inputs[:, 0]])
-    return score_outputs(template.metric.name, outputs, rows.targets, where, scale=template.scale, weights=rows.weights)
+    return score_outputs(
+        template.metric.name, outputs, rows.targets, where, scale=template.scale, weights=rows.weights, labels=labels
+    )
 
 
 def _is_scorable(template: Template, predictions: Array, rows: Encoded) -> bool:
@@ -372,9 +422,11 @@ def _is_scorable(template: Template, predictions: Array, rows: Encoded) -> bool:
         return False
 
 
-def _validate(template: Template, candidates: dict[str, Array], test_set: Encoded) -> Validation:
-    """Score the constant and the owner's predictions, which become public. Raises Invalid if these cannot be used."""
-    runs = {name: _score(template, one, test_set, "hidden rows") for name, one in candidates.items()}
+def _validate(
+    template: Template, candidates: dict[str, Array], test_set: Encoded, labels: Sequence[int] | None
+) -> Validation:
+    """Score the candidates, of which the last is the baseline. Raises Invalid if the owner's own cannot be used."""
+    runs = {name: _score(template, one, test_set, "hidden rows", labels) for name, one in candidates.items()}
     losses = {name: template.metric.best_score - np.mean(run) for name, run in runs.items()}
     if OWN in losses and losses[OWN] <= MIN_LOSS * losses[CONSTANT]:
         why = "your predictions are almost perfect, and the baseline is published: pass predictions, and not the labels"
@@ -382,7 +434,7 @@ def _validate(template: Template, candidates: dict[str, Array], test_set: Encode
     if OWN in losses and losses[OWN] >= losses[CONSTANT]:
         advice = f"The file needs {describe_columns(template.setup, template.metric)}"
         raise Invalid(Reason.BAD_DATA, f"your predictions are no better than a constant. {advice}")
-    return Validation(len(test_set.targets), runs, OWN if OWN in runs else CONSTANT)
+    return Validation(len(test_set.targets), runs, list(runs)[-1])
 
 
 def _build_dummy_rows(template: Template, baseline: Array, extras: Columns) -> Encoded:

@@ -46,6 +46,15 @@ def parse_column(raw: RawTable, name: str, kind: Kind | None = None) -> tuple[Ar
     return table.columns[name], name in table.dates
 
 
+def parse_inputs(raw: RawTable, skipped: Sequence[str]) -> dict[str, Array]:
+    """Return the values of each column that has one in each row, and is not `skipped`."""
+    columns = {}
+    for name in (name for name in raw.cells.column_names if name not in skipped):
+        with suppress(Invalid):
+            columns[name] = parse_column(raw, name)[0]
+    return columns
+
+
 def has_columns(names: Sequence[str], wanted: Sequence[str]) -> bool:
     """Return whether all wanted names are among a table's, in any case."""
     return set(map(fold_name, wanted)) <= set(map(fold_name, names))

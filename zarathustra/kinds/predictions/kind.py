@@ -15,6 +15,7 @@ class PredictionKind(Kind[PredictionFiles]):
         "target",
         "has_classes",
         "dropped",
+        "kept",
         "metric",
         "positive_class",
         "weight",

@@ -14,12 +14,13 @@ from zarathustra.datasets.features import Rows
 from zarathustra.datasets.tables.arrow_types import convert_to_text
 from zarathustra.datasets.tables.table import INDEX_COLUMNS, RawTable, sample_row_mask
 from zarathustra.drafting.leakage import MAX_TARGETS, MAX_TERMS, find_formulas
+from zarathustra.drafting.options import Options
 from zarathustra.formats.preprocessing import Array, Columns, is_present
 from zarathustra.kinds.predictions.ids import (
     has_columns,
     join_columns,
     mark_first_matches,
-    parse_column,
+    parse_inputs,
     read_texts,
     sort_ids,
 )
@@ -33,54 +34,51 @@ MIN_TRAINING_SHARE: Final = 0.25  # a table with so many other rows needs its la
 BINS: Final = 20
 MIN_EXPLAINED: Final = 0.05  # of the labels' variance, beyond chance, for an order to count as a leak
 COPIED: Final = 0.98  # the share of the variance that a copy of the labels explains, whatever its coding or unit
+IF_MEANT: Final = "If that is intended, name {} in `keep` (--keep)."
 
 
 def find_leaks(
-    solution: Solution, targets: Array, files: Mapping[str, Path], test: PublicTestTable | None, *, has_classes: bool
+    solution: Solution,
+    targets: Array,
+    files: Mapping[str, Path],
+    test: PublicTestTable | None,
+    options: Options,
+    *,
+    has_classes: bool,
 ) -> list[str]:
-    """Return a warning for each way in which public files reveal labels. `targets` has a row for each id, or NaN."""
-    warnings = _check_ids(solution, targets, "replace them with random ones in all files")
+    """Return a finding for each way in which public files reveal labels. `targets` has a row for each id, or NaN."""
+    findings = _check_ids(solution, targets, "Replace them with random ones in all files", options)
     if _is_in_folder_names(solution, targets, list(files)):
-        warnings.append("The folder of each test file gives away its label. Move the test files into one folder.")
+        findings.append("The folder of each test file gives away its label. Move the test files into one folder.")
     for name, raw in iter_tables(files, solution):
         with suppress(Invalid):
             other = None if test and test.name == name else test
-            warnings += _check_table(name, raw, solution, targets, other, has_classes=has_classes)
-    return warnings
+            findings += _check_table(name, raw, solution, targets, other, options, has_classes=has_classes)
+    return findings
 
 
 def find_leaks_in_split(
-    solution: Solution,
-    targets: Array,
-    training: RawTable | None,
-    test: PublicTestTable,
-    *,
-    has_classes: bool,
-    has_own_ids: bool,
+    solution: Solution, targets: Array, test: PublicTestTable, options: Options, *, has_classes: bool, has_own_ids: bool
 ) -> list[str]:
-    """Return the warnings for files that we made from one table. The host can change only that, and its options."""
-    remedy = "remove them with `drop` (--drop) and leave out `id_column` (--id), so that the rows get new ids"
-    warnings = _check_ids(solution, targets, remedy) if has_own_ids else []
-    inputs = _parse_inputs(test.raw, test.id_columns)
-    for columns in _find_leaking_columns(inputs, targets[test.rows], has_classes=has_classes):
-        warnings.append(
-            _describe_leak(columns, test.name, "with `drop` (--drop), unless the task is meant to be this easy")
-        )
-    if training is not None and (count := _count_labelled_rows(training, _join(training, test), solution, targets)):
-        warnings.append(
-            f"{count:,} test rows are duplicates of training rows, so entrants can look up their labels. Remove the "
-            "duplicates from your table, or keep them together with `group` (--group)."
-        )
-    return warnings
+    """Return the findings for files that we made from one table. The host can change only that, and its options."""
+    remedy = "Remove them with `drop` (--drop) and leave out `id_column` (--id), so that the rows get new ids"
+    findings = _check_ids(solution, targets, remedy, options) if has_own_ids else []
+    inputs = parse_inputs(test.raw, test.id_columns)
+    leaks = _find_leaking_columns(inputs, targets[test.rows], options, has_classes=has_classes)
+    return findings + [_describe_leak(columns, test.name, "with `drop` (--drop)") for columns in leaks]
 
 
-def _check_ids(solution: Solution, targets: Array, remedy: str) -> list[str]:
+def _check_ids(solution: Solution, targets: Array, remedy: str, options: Options) -> list[str]:
+    """Return a finding if the ids predict the labels, unless they are the host's column of times or groups."""
+    key = options.time or options.group
+    if options.keeps(*solution.id_columns) or (key and has_columns(solution.id_columns, [key])):
+        return []
     orders = sort_ids(solution.ids), sort_ids([text[::-1] + " " for text in solution.ids])
     if not any(_follows_order(targets[order]) for order in orders):
         return []
     return [
-        f"The ids in {join_names(solution.id_columns)} predict the labels, and entrants see them. Unless that is "
-        f"intended, as with dates, {remedy}."
+        f"The ids in {join_names(solution.id_columns)} predict the labels, and entrants see them. {remedy}. "
+        "If that is intended, as with dates, name them in `keep` (--keep)."
     ]
 
 
@@ -88,12 +86,19 @@ def _count_labelled_rows(raw: RawTable, rows: Rows, solution: Solution, targets:
     """Count the test rows in a table, if it has their labels in a label column. `rows` are its matches, or -1."""
     is_first = mark_first_matches(rows)
     others = [name for name in raw.cells.column_names if not has_columns(list(solution.labels), [name])]
-    labels = _parse_inputs(raw.keep(is_first, {}), others)
+    labels = parse_inputs(raw.keep(is_first, {}), others)
     return int(is_first.sum()) if any(_is_copy(one, targets[rows[is_first]]) for one in labels.values()) else 0
 
 
 def _check_table(
-    name: str, raw: RawTable, solution: Solution, targets: Array, test: PublicTestTable | None, *, has_classes: bool
+    name: str,
+    raw: RawTable,
+    solution: Solution,
+    targets: Array,
+    test: PublicTestTable | None,
+    options: Options,
+    *,
+    has_classes: bool,
 ) -> list[str]:
     warnings = []
     for number, (id_columns, rows) in enumerate(_list_alignments(raw, solution, test)):
@@ -104,11 +109,17 @@ def _check_table(
             return [f"{count:,} test rows also occur in {name}, with their labels. Remove these rows from {name}."]
         is_first = mark_first_matches(rows)
         matched, known = raw.keep(is_first, {}), rows[is_first]
-        columns = _parse_inputs(matched, id_columns)
-        if leaks := _find_leaking_columns(columns, targets[known], has_classes=has_classes):
+        columns = parse_inputs(matched, id_columns)
+        if leaks := _find_leaking_columns(columns, targets[known], options, has_classes=has_classes):
             return [_describe_leak(one, name) for one in leaks]
-        if number == 0 and _follows_order(targets[known]) and not _is_sorted(known, solution.ids):
-            advice = "Shuffle them, unless they are a time series."
+        is_order_meant = options.time is not None or options.keeps(name)
+        if (
+            number == 0
+            and not is_order_meant
+            and _follows_order(targets[known])
+            and not _is_sorted(known, solution.ids)
+        ):
+            advice = f"Shuffle them. For a time series, pass `time_column` (--time), or name {name} in `keep` (--keep)."
             warnings = [f"The order of the rows in {name} predicts their labels. {advice}"]
     return [_describe_leak([one], name) for one in _list_reordered_labels(raw, solution)][:1] or warnings
 
@@ -116,8 +127,8 @@ def _check_table(
 def _describe_leak(columns: Sequence[str], table: str, how: str = "before you publish") -> str:
     names = f"{join_names(columns, limit=MAX_TERMS)} of {table}"
     if len(columns) == 1:
-        return f"The column {names} gives away the hidden labels. Remove it {how}."
-    return f"The columns {names} give away the hidden labels. Remove them {how}."
+        return f"The column {names} gives away the hidden labels. Remove it {how}. {IF_MEANT.format('it')}"
+    return f"The columns {names} give away the hidden labels. Remove them {how}. {IF_MEANT.format('them')}"
 
 
 def _list_alignments(
@@ -158,22 +169,19 @@ def _is_sorted(rows: Rows, ids: Sequence[str]) -> bool:
     return bool((np.diff(np.argsort(sort_ids(ids))[rows]) >= 0).all())
 
 
-def _parse_inputs(raw: RawTable, skipped: Sequence[str]) -> Columns:
-    columns = {}
-    for name in (name for name in raw.cells.column_names if name not in skipped):
-        with suppress(Invalid):
-            columns[name] = parse_column(raw, name)[0]
-    return columns
+def _find_leaking_columns(columns: Columns, labels: Array, options: Options, *, has_classes: bool) -> list[list[str]]:
+    """Return the columns that are copies of a label, and each set of others from which one can be computed.
 
-
-def _find_leaking_columns(columns: Columns, labels: Array, *, has_classes: bool) -> list[list[str]]:
-    """Return the columns that are copies of a label, and each set of others from which one can be computed."""
+    Those that the host keeps on purpose are left out.
+    """
     copies = [name for name, values in columns.items() if _is_copy(values, labels)]
-    found = [copies] if copies else []
+    formulas: list[list[str]] = []
     for target in labels.T[:MAX_TARGETS]:
-        others = {name: values for name, values in columns.items() if not any(name in one for one in found)}
-        found += find_formulas(others, target, has_classes=has_classes)
-    return found
+        named = set(copies).union(*formulas)
+        others = {name: values for name, values in columns.items() if name not in named}
+        formulas += find_formulas(others, target, has_classes=has_classes)
+    unmeant_copies = [name for name in copies if not options.keeps(name)]
+    return [names for names in (unmeant_copies, *formulas) if not options.keeps(*names)]
 
 
 def _is_copy(values: Array, labels: Array) -> bool:

@@ -16,8 +16,11 @@ from zarathustra.datasets.sources import HEAD_BYTES, MAX_TABLE_BYTES, load_cells
 from zarathustra.datasets.tables.csv_file import split_head
 from zarathustra.datasets.tables.layout import count_matching_columns
 from zarathustra.datasets.tables.table import INDEX_COLUMNS, RawTable, Request, find_column, fold_name, sample_row_mask
-from zarathustra.kinds.predictions.ids import has_columns, join_columns, mark_first_matches, read_texts
+from zarathustra.drafting.equal_rows import hash_inputs
+from zarathustra.formats.preprocessing import Array
+from zarathustra.kinds.predictions.ids import has_columns, join_columns, mark_first_matches, parse_inputs, read_texts
 from zarathustra.kinds.predictions.solution import Solution
+from zarathustra.kinds.sentences.recognition import is_free_text
 
 TABLES: Final = TABLE_ENDINGS | {".txt", ".npz", ".zip"}
 MAX_TABLES: Final = 100  # the largest ones; a folder may hold a small table for each row
@@ -38,6 +41,14 @@ class PublicTestTable:
     def order(self) -> Rows:
         """The solution's rows, in the order in which they first occur here."""
         return self.rows[mark_first_matches(self.rows)]
+
+
+def hash_table_inputs(raw: RawTable, skipped: Sequence[str]) -> Array:
+    """Return a hash of each row's other columns. Entrants get all texts, so only one that never repeats is an id."""
+    inputs, rows = parse_inputs(raw, skipped), len(raw.lines)
+    texts = {name: values for name, values in inputs.items() if values.dtype == object}
+    meaningful = [name for name, values in texts.items() if len(set(values.tolist())) < rows or is_free_text(values)]
+    return hash_inputs(inputs, rows, meaningful=meaningful)
 
 
 def iter_tables(files: Mapping[str, Path], solution: Solution, *, first: str = "") -> Iterator[tuple[str, RawTable]]:

@@ -18,15 +18,23 @@ from zarathustra.datasets.tables.columns import parse_columns
 from zarathustra.datasets.tables.decimal_marks import use_decimal_points
 from zarathustra.datasets.tables.table import Kind, RawTable, Request, find_column, fold_name, refuse, sample_row_mask
 from zarathustra.datasets.tables.writing import encode_table
+from zarathustra.drafting.equal_rows import hash_column, leave_out_copies
 from zarathustra.drafting.options import ID, Options
-from zarathustra.drafting.split_column import ID_COLUMN, find_split_column, keep_split, take_split_column
+from zarathustra.drafting.split_column import (
+    ID_COLUMN,
+    find_split_column,
+    keep_split,
+    require_own_split,
+    take_split_column,
+)
 from zarathustra.drafting.splitting import describe_split, find_keys, require_training_rows, split_rows
 from zarathustra.formats.metrics import get_metric
-from zarathustra.formats.preprocessing import is_present
+from zarathustra.formats.preprocessing import Array, is_present
 from zarathustra.kinds.predictions.generated_ids import complete_ids, read_saved_ids
 from zarathustra.kinds.predictions.ids import has_columns
 from zarathustra.kinds.predictions.lookup import MAX_ROWS
-from zarathustra.kinds.predictions.solution import PRIVATE, PUBLIC, USAGE, read_distinct_ids
+from zarathustra.kinds.predictions.public_tables import hash_table_inputs
+from zarathustra.kinds.predictions.solution import IGNORED, PRIVATE, PUBLIC, USAGE, read_distinct_ids
 
 HASHED_ROWS: Final = 1_000
 
@@ -37,6 +45,9 @@ class TableSplit(NamedTuple):
     solution: RawTable
     lines: Split | None
     has_own_ids: bool
+    training: Path
+    test: Path
+    warnings: list[str]
 
 
 def split_table(source: Path | Any, folder: Path, options: Options) -> TableSplit:
@@ -59,10 +70,15 @@ def split_table(source: Path | Any, folder: Path, options: Options) -> TableSpli
     own_ids, random = _find_own_ids(raw, options), _seed_generator(raw, labels[0])
     raw = use_decimal_points(raw, options.decimal, [*own_ids, *(keys if options.group else ())])
     marks = find_split_column({name: raw.cells[name] for name in raw.cells.column_names}, options)
-    split = _split(raw, labels, [*keys, *filter(None, [marks])], random, options)
+    deciding = [*keys, *filter(None, [marks])]
+    unpublished = keys if len(dropped) < len(options.dropped) else []
+    skipped = keys if options.group else unpublished  # a copy of a row can be in another group
+    inputs = hash_table_inputs(raw, [*labels, *own_ids, *skipped, ID_COLUMN, *filter(None, [marks])])
+    split, targets = _split(raw, labels, deciding, inputs, random, options)
+    scored, warnings = leave_out_copies(split, inputs, hash_column(targets), options)
     cells, lines = _arrange_rows(raw, split, marks, has_own_ids=bool(own_ids))
     rows, count = _list_rows(split), len(split.public)
-    public = cells.drop_columns(keys if len(dropped) < len(options.dropped) else [])
+    public = cells.drop_columns(unpublished)
     training = _write(public[:count], folder / "train", is_typed=raw.is_typed)
     test = _write(
         public[count:].drop_columns(list(set(labels) & set(public.column_names))),
@@ -72,15 +88,17 @@ def split_table(source: Path | Any, folder: Path, options: Options) -> TableSpli
 
     ids = [find_column(name, cells.column_names) for name in options.id_columns]
     solution = cells[count:].select(list(dict.fromkeys([*ids, *labels, *keys])))
-    usage = pa.array([PUBLIC] * len(split.leaderboard) + [PRIVATE] * len(split.hidden))
+    # Copies stay in the test file, so that an entry's file is still valid after a correction.
+    sides = [np.isin(rows[count:], side) for side in (scored.leaderboard, scored.hidden)]
+    usage = pa.array(np.select(sides, [PUBLIC, PRIVATE], IGNORED))
     solution = solution.add_column(0, USAGE.upper() if USAGE in solution.column_names else USAGE, usage)
     test_rows = f"the rows that the column {marks!r} marks" if marks else describe_split(options)
-    files = f"{training} with {format_count(count)}, and {test} with {test_rows}"
-    notes = {"files": files, **split.notes}
+    files = f"{training.name} with {format_count(count)}, and {test.name} with {test_rows}"
+    notes = {"files": files, **scored.notes}
     if marks is None and has_columns(raw.cells.column_names, [ID_COLUMN]):
         notes["careful"] = "the split column is gone, so the earlier training file gives away most of the hidden labels"
     hidden = replace(raw, cells=solution, lines=raw.lines[rows[count:]], notes=notes)
-    return TableSplit(hidden, lines, bool(own_ids))
+    return TableSplit(hidden, lines, bool(own_ids), training, test, warnings)
 
 
 def _find_own_ids(raw: RawTable, options: Options) -> list[str]:
@@ -118,8 +136,13 @@ def _arrange_rows(
     return cells.add_column(0, ID, pa.array(ids[rows])), None if is_recorded else replace(lines, ids=by_line)
 
 
-def _split(raw: RawTable, labels: list[str], keys: list[str], random: np.random.Generator, options: Options) -> Split:
-    """Split a table's rows. `keys` are the columns that decide how: the group or time, and the split column."""
+def _split(
+    raw: RawTable, labels: list[str], keys: list[str], inputs: Array, random: np.random.Generator, options: Options
+) -> tuple[Split, Array]:
+    """Split a table's rows, and also return their first target.
+
+    `keys` are the columns that decide how: the group or time, and the split column. `inputs` has each row's hash.
+    """
     kinds: dict[str, Kind] = dict.fromkeys(keys if options.group else (), "text")
     chosen = replace(raw, cells=raw.cells.select(list(dict.fromkeys([*labels, *keys]))))
     table = parse_columns(chosen, kinds, default=raw.decimal)
@@ -136,9 +159,10 @@ def _split(raw: RawTable, labels: list[str], keys: list[str], random: np.random.
     values = None if values is None else values[order]
     rows, most = np.arange(len(order)), MAX_ROWS - MAX_LEADERBOARD_ROWS
     if table.subsets is None:
-        split = split_rows(rows, values, options, classes=classes, most=most)
+        require_own_split(options)
+        split = split_rows(rows, values, options, inputs=inputs[order], classes=classes, most=most)
     else:
-        split = keep_split(rows, table.subsets[order], values, options, most=most)
+        split = keep_split(rows, table.subsets[order], values, options, inputs=inputs[order], most=most)
     require_training_rows(split, options.minimums.training_rows)
     notes = {**table.notes, **split.notes}
     if unlabelled := len(raw.lines) - len(order):
@@ -146,7 +170,7 @@ def _split(raw: RawTable, labels: list[str], keys: list[str], random: np.random.
     parts = split.public, split.hidden, split.leaderboard
     # The order is published, and that of a split follows its groups or, near its end, its classes.
     public, hidden, board = (order[one if options.time else random.permutation(one)] for one in parts)
-    return Split(public, hidden, notes, board)
+    return Split(public, hidden, notes, board), table.columns[table.target]
 
 
 def _seed_generator(raw: RawTable, target: str) -> np.random.Generator:
@@ -157,8 +181,8 @@ def _seed_generator(raw: RawTable, target: str) -> np.random.Generator:
     return np.random.default_rng(int.from_bytes(digest))
 
 
-def _write(cells: pa.Table, stem: Path, *, is_typed: bool) -> str:
-    """Write a table, and return the file's name."""
+def _write(cells: pa.Table, stem: Path, *, is_typed: bool) -> Path:
+    """Write a table, and return its file."""
     suffix, content = encode_table(cells, is_typed=is_typed)
     (path := stem.with_suffix(suffix)).write_bytes(content)
-    return path.name
+    return path

@@ -9,7 +9,7 @@ import numpy as np
 
 from zarathustra.core.decoding import NotUnicodeError, decode_leniently, decode_unicode
 from zarathustra.core.limits import MAX_DATA_BYTES
-from zarathustra.datasets.class_folders import describe_skipped, find_classes, list_empty_classes, list_files
+from zarathustra.datasets.class_folders import describe_skipped, find_classes, list_empty_classes, list_files, name_rows
 from zarathustra.datasets.containers import read_unpacked
 from zarathustra.datasets.tables.table import Table, clean_text, explain_encoding_error, refuse
 from zarathustra.formats.preprocessing import TEXT, Array
@@ -41,7 +41,7 @@ def load_text_table(folder: Path) -> Table:
     if empty := {*classes.values(), *list_empty_classes(others, classes)} - set(names):
         notes["classes without texts"] = ", ".join(sorted(empty))
     columns = {TEXT: _to_column([texts[path] for path in kept]), "class": np.array(names, object)}
-    return Table(columns, "class", notes, text=TEXT)
+    return name_rows(Table(columns, "class", notes, text=TEXT), folder, kept)
 
 
 def load_text_files(folder: Path) -> tuple[Array, list[str]]:

@@ -118,7 +118,7 @@ def locate_leaderboard_labels(test_set: Path) -> Path:
 
 
 def locate_split_table(folder: Path, suffix: str) -> Path:
-    """Return the path of the secret copy of a class's table, which records its split."""
+    """Return the path of the secret copy of a competition's table, which records its split."""
     test_set = locate_test_set(folder)
     return test_set.with_name(f"{test_set.name.removesuffix(TEST_SET)}.split{suffix}")
 

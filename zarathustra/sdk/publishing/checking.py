@@ -21,7 +21,7 @@ from zarathustra.sdk.evaluation.ranking import describe_reversal
 from zarathustra.sdk.evaluation.unsandboxed import NOT_SANDBOXED
 from zarathustra.sdk.network.client import OpenReader, open_reader
 from zarathustra.sdk.network.config import Network
-from zarathustra.sdk.projects.objections import Objector
+from zarathustra.sdk.projects.objections import Objection, Objector
 from zarathustra.sdk.projects.predecessor import PredecessorCheck
 from zarathustra.sdk.publishing.check_report import CheckReport
 from zarathustra.sdk.publishing.folders import (
@@ -76,6 +76,9 @@ async def check_contents(
     objector = Objector(overridden.append, force)
     report_step("searching the public files for secrets")
     validate_public_files(project, objector)
+    for warning in project.creation_warnings:
+        if isinstance(warning, Objection) and not project.terms.is_class:
+            objector.object_to(Reason.BAD_DATA, warning)
     validate_download_time(len(project.test_set), project.terms, block_seconds)
     found = find_measurements(project)
     if found is None:

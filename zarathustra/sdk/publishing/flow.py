@@ -163,6 +163,11 @@ async def check_before_paying(
     objector, artefacts, terms = _build_objector(notify, force=force), project.artefacts, project.terms
     await PredecessorCheck(reader, project.folder, artefacts, terms).run(objector)
     await validate_unused(reader, project.test_set)
+    if project.test_set:
+        from zarathustra.sdk.competitions.host.public_rows import PublicRowsCheck  # the table readers load slowly
+
+        report_step("comparing the hidden rows with your other projects")
+        await PublicRowsCheck(reader, project.folder, artefacts, project.test_set).run(account, objector)
     await validate_hosted_rows(project.spec.metadata, reader.network)
     if url := project.spec.metadata.released_by:
         info = await list_relayers(reader.network, first=url)[0].fetch_info()

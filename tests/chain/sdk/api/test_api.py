@@ -77,7 +77,9 @@ def test_pull_gives_the_raw_sentences_and_the_images_as_files(
             "photos": {"data": write_stripes(Path("data"), 720, (8, 8))},
         }.items():
             zarathustra.create_competition(name, **data, deadline="30d", holdout=0.7, prize="2 ETH", network=owner)
-            contributor.project(owner.publish(name).project_id).pull_to(f"pulled-{name}")
+            with pytest.raises(zarathustra.Invalid, match="only a linear model"):
+                owner.publish(name)
+            contributor.project(owner.publish(name, force=True).project_id).pull_to(f"pulled-{name}")
 
     assert len(pd.read_parquet("pulled-sentences/train.parquet").review) == 216
     assert Path("pulled-sentences/tokenizer.json").read_bytes() == Path("sentences/tokenizer.json").read_bytes()

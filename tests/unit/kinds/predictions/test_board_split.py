@@ -31,17 +31,13 @@ def split(draft):
     return [ROWS.loc[ids[load(one)["x"].ravel()]] for one in (draft.artefacts.leaderboard, draft.test_set)]
 
 
-def list_advice(draft):
-    return [one.split(" rows by ")[-1] for one in draft.warnings if "probing" in one]
-
-
 @pytest.mark.parametrize(("public", "secret"), [(["shop"], []), (["size"], ["shop"])])
 async def test_no_group_is_in_both_sets(tmp_path, public, secret):
     draft = host(tmp_path, public, secret, group="Shop")
     (board, hidden), files = split(draft), draft.artefacts
 
     assert not set(board["shop"]) & set(hidden["shop"])
-    assert (len(board) + len(hidden), list_advice(draft)) == (2_400, [])
+    assert len(board) + len(hidden) == 2_400
     labels = build_public_split(files.spec, draft.leaderboard_labels, len(board)).targets
     np.testing.assert_allclose(labels.ravel(), board["y"], atol=1e-6)
     assert (await score_as_operators(files, files.data, []))[0].code.name == "VALID"
@@ -59,17 +55,31 @@ def test_surplus_of_a_large_group_is_not_scored(tmp_path, monkeypatch):
     assert (len(board), board["chain"].nunique(), hidden["chain"].nunique()) == (300, 1, 2)
 
 
-@pytest.mark.parametrize(
-    ("column", "advice"),
-    [("shop", ["shop with `group` (--group)."]), ("second", ["second with `time_column` (--time)."]), ("country", [])],
-)
-def test_column_that_can_be_probed_is_named(tmp_path, column, advice):
-    assert list_advice(host(tmp_path, ["noise", "size", column])) == advice
+def test_rows_are_split_by_a_column_that_could_be_probed(tmp_path):
+    board, hidden = split(host(tmp_path, ["noise", "size", "shop"]))
+    assert not set(board["shop"]) & set(hidden["shop"])
+    board, hidden = split(host(tmp_path, ["noise", "size", "second"]))
+    assert board["second"].max() < hidden["second"].min()
+    assert "split" not in host(tmp_path, ["noise", "size", "country"]).notes
+
+
+def test_hosts_own_split_that_could_be_probed_is_refused(tmp_path):
+    ROWS[["id", "shop"]].to_csv(write_data(tmp_path) / "test.csv", index=False)
+    solution = ROWS[["id", "y"]].assign(Usage=np.where(ROWS["id"] < 300, "Public", "Private"))
+    with pytest.raises(Invalid, match=r"by probing the leaderboard.* by shop with `group`"):
+        build(tmp_path, solution, prize="2 ETH")
+    assert build(tmp_path, solution, prize="2 ETH", kept=["shop"]).measure.test_rows == 2_100
 
 
 def test_groups_that_the_training_table_has_need_no_split(tmp_path):
     ROWS[["shop", "y"]][:900].to_csv(write_data(tmp_path) / "train.csv", index=False)
-    assert list_advice(host(tmp_path, ["shop"])) == []
+    board, hidden = split(host(tmp_path, ["shop"]))
+    assert set(board["shop"]) & set(hidden["shop"])
+
+
+def test_equal_rows_are_not_in_both_sets(tmp_path):
+    board, hidden = split(host(tmp_path, ["noise"]))
+    assert not set(board["noise"]) & set(hidden["noise"])
 
 
 @pytest.mark.parametrize(

@@ -120,14 +120,11 @@ def test_prize_cannot_be_added_to_a_small_class(tmp_path):
         load_project(tmp_path / "class")
 
 
-@pytest.mark.parametrize("copies", [1, 2])
-def test_dropped_text_suggests_predictions_and_causes_no_duplicates(copies):
+def test_dropped_text_suggests_predictions():
     table = make_table(300).drop(columns="family")
-    table = pd.concat([table, table[: 60 * (copies - 1)]])
     told = " ".join(build_competition(table.assign(RowId=[f"r{n}" for n in range(len(table))]), MODELS).warnings)
     assert "in 'cabin' is left out" in told
     assert "add `predictions=True` (--predictions)" in told
-    assert ("duplicates" in told) == (copies == 2)
 
 
 def test_booleans_with_gaps_are_numbers(tmp_path):

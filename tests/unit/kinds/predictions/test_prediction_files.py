@@ -71,14 +71,22 @@ def read_sample(draft):
     return pd.read_csv(io.BytesIO(draft.artefacts.attachments["sample_submission.csv"]))
 
 
-def list_warnings(draft):
-    return [one for one in draft.warnings if "label" in one]
+def find_leak(folder, solution, **options):
+    """Return why a competition is refused, or None. A class must get the same text as a warning."""
+    warnings = [one for one in build(folder, solution, is_invited=True, **options).warnings if "label" in one]
+    if not warnings:
+        build(folder, solution, **options)
+        return None
+    with pytest.raises(Invalid) as refused:
+        build(folder, solution, **options)
+    assert [f"{refused.value.message}."] == warnings
+    return warnings[0]
 
 
 @pytest.mark.parametrize("metric", CASES)
 async def test_operators_score_predictions_as_scikit_learn_does(tmp_path, metric):
     labels, predictions, expected = CASES[metric]
-    draft = build(tmp_path, make_solution(y=labels), metric=metric)
+    draft = build(tmp_path, make_solution(y=labels), metric=metric, kept=["id"])
     found = await score(draft, make_solution(y=predictions))
     assert found == pytest.approx(expected(labels, predictions), rel=1e-5, abs=1e-6)
     dummies = await score_as_operators(draft.artefacts, draft.artefacts.data, [draft.artefacts.parameters])
@@ -94,7 +102,7 @@ def restore(draft, model):
 @pytest.mark.parametrize("metric", CASES)
 def test_entry_is_restored_as_a_file_that_gives_the_same_entry(tmp_path, metric):
     labels, predictions, _ = CASES[metric]
-    draft = build(tmp_path, make_solution(y=labels), metric=metric)
+    draft = build(tmp_path, make_solution(y=labels), metric=metric, kept=["id"])
     model = convert_predictions(make_solution(y=predictions), get_template(draft))
     assert convert_predictions(restore(draft, model), get_template(draft)) == model
 
@@ -287,7 +295,7 @@ async def test_usage_column_decides_which_rows_count(tmp_path):
 
 
 def test_prize_sets_a_tenth_of_the_rows_aside_for_the_leaderboard(tmp_path):
-    draft = build(tmp_path, make_solution(3_000), prize="2 ETH")
+    draft = build(tmp_path, make_solution(3_000), metric="auc", prize="2 ETH")
     board, hidden = (set(decode_arrays(one)["x"].ravel()) for one in (draft.artefacts.leaderboard, draft.test_set))
     assert (len(board), len(hidden), board & hidden) == (300, 2_700, set())
 
@@ -355,22 +363,23 @@ def test_data_folder_that_is_named_from_inside_keeps_the_working_directory(tmp_p
 )
 def test_published_table_that_reveals_labels_is_reported(tmp_path, table, warning):
     table.to_csv(write_data(tmp_path) / "test.csv", index=False)
-    found = list_warnings(build(tmp_path, make_solution(y=BINARY)))
-    assert [warning in one for one in found] == ([] if warning is None else [True])
+    found = find_leak(tmp_path, make_solution(y=BINARY))
+    assert found is None if warning is None else warning in found
 
 
 def test_test_rows_that_another_table_has_under_other_ids_are_reported(tmp_path):
     make_solution(x=CHANCES).to_csv(write_data(tmp_path) / "test.csv", index=False)
     make_solution(x=CHANCES, y=BINARY).assign(id=range(ROWS))[::-2].to_csv(write_data(tmp_path) / "all.csv")
-    (warning,) = list_warnings(build(tmp_path, make_solution(y=BINARY)))
+    warning = find_leak(tmp_path, make_solution(y=BINARY))
     assert "'y' of all.csv" in warning
 
 
 @pytest.mark.parametrize("pattern", ["{label}{row:04}", "{row}_{label}", "class{label}-{row}"])
 def test_ids_that_predict_the_labels_are_reported(tmp_path, pattern):
     ids = [pattern.format(label=label + 1, row=row) for row, label in enumerate(BINARY)]
-    (warning,) = list_warnings(build(tmp_path, pd.DataFrame({"id": ids, "y": BINARY})))
-    assert warning.startswith("The ids in 'id' predict")
+    solution = pd.DataFrame({"id": ids, "y": BINARY})
+    assert find_leak(tmp_path, solution).startswith("The ids in 'id' predict")
+    assert find_leak(tmp_path, solution, kept=["id"]) is None
 
 
 def test_test_files_sorted_into_class_folders_are_reported(tmp_path):
@@ -378,7 +387,7 @@ def test_test_files_sorted_into_class_folders_are_reported(tmp_path):
     for row in solution[:80].itertuples():
         (data / f"class {row.y}").mkdir(exist_ok=True)
         (data / f"class {row.y}" / f"{row.id}.wav").write_bytes(b"RIFF")
-    (warning,) = list_warnings(build(tmp_path, solution))
+    warning = find_leak(tmp_path, solution)
     assert "folder of each test file" in warning
 
 
@@ -387,6 +396,7 @@ def test_test_files_sorted_into_class_folders_are_reported(tmp_path):
     [
         (make_solution(499), {}, "499 hidden rows.*A class"),
         (make_solution(499), {"is_invited": True, "prize": "1 ETH"}, "499 hidden rows"),
+        (make_solution(), {"prize": "1 ETH", "model": None}, "needs your own predictions"),
         (make_solution(99), {"is_invited": True}, "has 100 to .*add rows$"),
         (make_solution(y=GRADES), {"metric": "map@5"}, "more than 5 classes"),
         (make_solution(y=np.resize(["a", "b", "a b"], ROWS)), {"metric": "map@2"}, "one class in each row"),
@@ -406,7 +416,7 @@ def test_unusable_solution_is_rejected_with_its_cause(tmp_path, solution, option
 
 def test_written_folder_loads_with_its_files_but_has_no_model_to_predict_with(tmp_path):
     link = DataLink("https://example.org/audio.tar", "ab" * 32)
-    options = Options(deadline=DEADLINE, solution=make_solution(), links=[link], prize="2 ETH")
+    options = Options(deadline=DEADLINE, solution=make_solution(), links=[link], is_invited=True)
     draft = init_competition(tmp_path / "churn", write_data(tmp_path), options)
     artefacts = load_project(tmp_path / "churn").artefacts
     assert artefacts.attachments == draft.artefacts.attachments

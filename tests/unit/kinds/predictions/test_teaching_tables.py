@@ -78,15 +78,14 @@ def test_decimal_commas_are_found_in_any_column_and_published_as_points(tmp_path
 def test_solution_takes_its_decimal_mark_from_the_training_table(tmp_path):
     make_table(300).to_csv(write_data(tmp_path) / "train.csv", decimal=",", index=False)
     make_solution(y=[f"1,{100 + row}" for row in range(800)]).to_csv(tmp_path / "solution.csv", index=False)
-    assert get_template(build(tmp_path, tmp_path / "solution.csv")).typical == (1.5,)
+    assert get_template(build(tmp_path, tmp_path / "solution.csv", kept=["id"])).typical == (1.5,)
 
 
 @pytest.mark.parametrize(
     ("spoil", "advice", "remedy"),
     [
-        (lambda rows: pd.concat([rows, rows[:400]]), "duplicates of training rows", {"group": "x"}),
         (lambda rows: rows.assign(cents=100 * rows.y), "Remove it with `drop`", {"dropped": ["cents"]}),
-        (lambda rows: rows.sort_values("y").assign(id=range(900)), "remove them with `drop`", {"dropped": ["id"]}),
+        (lambda rows: rows.sort_values("y").assign(id=range(900)), "Remove them with `drop`", {"dropped": ["id"]}),
     ],
 )
 def test_leak_warning_names_a_remedy_that_works(spoil, advice, remedy):

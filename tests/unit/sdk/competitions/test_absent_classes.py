@@ -1,4 +1,4 @@
-"""A table or a solution whose hidden rows lack a class gets a warning, if muting that class would raise the score."""
+"""A table or a solution whose hidden rows lack a class leaves it out of a metric that muting it would raise."""
 
 import numpy as np
 import pytest
@@ -14,9 +14,10 @@ TABLE = {
 }
 
 
-@pytest.mark.parametrize(("metric", "is_warned"), [("f1", True), ("balanced-accuracy", False)])
+@pytest.mark.parametrize(("metric", "labels"), [("f1", (0, 1)), ("balanced-accuracy", None)])
 @pytest.mark.parametrize("kind", [{"baseline": "linear"}, {"is_predictions": True}])
-def test_class_that_only_early_rows_have_gets_a_warning_if_predicting_it_counts(kind, metric, is_warned):
+def test_class_that_only_early_rows_have_does_not_count(kind, metric, labels):
     options = Options(deadline=4_000_000_000, target="y", time="day", metric=metric, is_invited=True, **kind)
-    warnings = " ".join(build_competition(TABLE, options).warnings)
-    assert ("No hidden row has these classes: tram. " in warnings) == is_warned
+    draft = build_competition(TABLE, options)
+    assert draft.artefacts.spec.evaluator.goals[0].labels == labels
+    assert draft.notes.get("not counted", "").startswith("tram, ") == (labels is not None)

@@ -24,6 +24,7 @@ from zarathustra.drafting.baselines.network_training import (
     run_layers,
     to_named_tensors,
 )
+from zarathustra.drafting.findings import WeakBaseline
 from zarathustra.drafting.options import Secrets
 from zarathustra.formats.architecture import parse_architecture
 from zarathustra.formats.parameters import parse_model
@@ -116,7 +117,7 @@ def test_interrupted_creation_can_be_retried_and_overwrites_nothing(draft: Draft
 
 
 @pytest.mark.usefixtures("short_boosting")
-def test_init_warns_about_class_imbalance_and_duplicates(tmp_path: Path) -> None:
+def test_init_summarizes_a_table_whose_rows_all_occur_twice(tmp_path: Path) -> None:
     header, *lines = write_credit_table(tmp_path / "t.csv", rows=600).read_text().splitlines()
     (tmp_path / "t.csv").write_text("\n".join([header, *lines, *lines]))
     arguments = ["--target", "status", "--holdout", "0.3", "--deadline", f"{np.datetime64('today') + 30}T01:00+01:00"]
@@ -128,7 +129,7 @@ def test_init_warns_about_class_imbalance_and_duplicates(tmp_path: Path) -> None
     text = " ".join(ended.stdout.split())
     for part in ("700 public, 500 hidden", "metric AUC", "00:00 UTC", "only 500 rows", f"check '{folder}'"):
         assert part in text
-    assert "duplicates of training rows" in " ".join(ended.stderr.split())
+    assert "mycredit.split.csv" in "".join(text.split())
     check_artefacts(load_artefacts(folder), rounds=32)
 
 
@@ -196,9 +197,7 @@ def test_text_competition_holds_out_the_end_and_uses_a_bigram_baseline(tmp_path:
     public, hidden = (bytes(load(file)["text"].tolist()).decode() for file in (draft.artefacts.data, draft.test_set))
     assert text.startswith(public)
     assert text[len(public) :].endswith(hidden)
-    (tmp_path / "twice.txt").write_text(2 * text)
-    assert not draft.warnings
-    assert "100% of the hidden text" in build_competition(tmp_path / "twice.txt", Options(deadline=1)).warnings[0]
+    assert [type(warning) for warning in draft.warnings] == [WeakBaseline]
     architecture = parse_architecture(draft.artefacts.architecture)
     tokens = np.array([list(b"ywy".ljust(architecture.inputs[0].shape[0]))])
     graph = build_graph(architecture, parse_model(architecture, b"", draft.artefacts.parameters))
@@ -226,7 +225,7 @@ def test_next_round_rejects_reused_rows_and_writes_todays_formats(table: Path, d
     evaluator = draft.artefacts.evaluator.replace(b"evaluator/11", b"evaluator/2")
     old = replace(draft.artefacts, architecture=architecture, evaluator=evaluator)
     last = FinishedRound(old, draft.test_set, has_winner=True)
-    with pytest.raises(Invalid, match="100% of the rows to hide are public already"):
+    with pytest.raises(Invalid, match="100% of the rows to hide are copies of public rows"):
         init_next_round(tmp_path / "next", last, table, Options(deadline=1, holdout=1))
     new = write_credit_table(tmp_path / "new.csv", rows=1_000, seed=1)
     options = Options(deadline=1, holdout=0.6, time="day")
@@ -248,7 +247,7 @@ def test_next_round_reads_parquet_dates_like_the_first_round(tmp_path: Path) -> 
         columns = {"sold": np.datetime64("2015-01-01") + days, "price": days + rng.normal(size=len(days))}
         parquet.write_table(pa.table(columns), tmp_path / f"{name}.parquet")
     first = build_competition(
-        tmp_path / "first.parquet", Options(deadline=1, holdout=0.5, target="price", baseline="linear")
+        tmp_path / "first.parquet", Options(deadline=1, holdout=0.5, target="price", baseline="linear", kept=["sold"])
     )
     last = FinishedRound(first.artefacts, first.test_set, has_winner=False)
     second = init_next_round(tmp_path / "next", last, tmp_path / "second.parquet", Options(deadline=1, holdout=1))

@@ -100,7 +100,7 @@ def name_targets(labels):
 
 def lay_out(data, options):
     """Return the files of a kind that trains a baseline, without training one."""
-    layout = lay_out_within_limits(*load_table_and_split_keys(data, options), options)
+    layout, _, _ = lay_out_within_limits(*load_table_and_split_keys(data, options), options)
     files = {
         "evaluator": encode_document(layout.evaluator),
         "preprocessing": encode_preprocessing(layout.preprocessing),

@@ -96,11 +96,15 @@ async def test_custom_model_for_a_tiny_target_is_scored_as_its_library_predicts(
     rows = houses[["street", "area"]]
     model = lightgbm.LGBMRegressor(n_estimators=20, n_jobs=1, verbose=-1).fit(rows[:300], houses["price"][:300])
     model.booster_.save_model(tmp_path / "model.txt")
-    draft = build_competition(save(houses, tmp_path), replace(OPTIONS, holdout=0.625, model=tmp_path / "model.txt"))
+    options = replace(OPTIONS, model=tmp_path / "model.txt")
+    with pytest.raises(Invalid, match="you must choose the test rows"):
+        build_competition(save(houses, tmp_path), options)
+    draft = build_competition(
+        save(houses.assign(zarathustra_split=["train"] * 300 + ["test"] * 500), tmp_path), options
+    )
     [scores] = await score_test_set(draft.artefacts, draft.test_set)
     error = np.sqrt(np.mean((model.predict(rows[300:]) - houses["price"][300:]) ** 2))
     assert draft.measure.to_value(scores.champion_score) == pytest.approx(error, rel=1e-4, abs=0)
-    assert "trained on rows that are now hidden" in draft.warnings[-1]
 
 
 async def test_unmodified_training_script_produces_a_scorable_model(draft: Draft, folder: Path) -> None:

@@ -11,12 +11,11 @@ from safetensors.numpy import load
 from zarathustra.core.errors import Invalid
 from zarathustra.core.promotion import mean_score
 from zarathustra.drafting.options import Secrets
-from zarathustra.drafting.splitting import split_rows
+from zarathustra.drafting.split_column import SPLIT_COLUMN
 from zarathustra.drafting.tensors import INPUT
 from zarathustra.formats.metadata import parse_metadata
 from zarathustra.formats.release_key import find_private_key
 from zarathustra.sdk.competitions.creating.creation import Options, build_competition, init_competition
-from zarathustra.sdk.competitions.creating.split_seed import choose_seed
 from zarathustra.sdk.competitions.sealing import unseal_leaderboard
 from zarathustra.sdk.projects.folder import locate_test_set
 from zarathustra.sdk.publishing.folders import NO_RELEASE_KEY, load_project
@@ -94,24 +93,19 @@ def test_split_that_would_reveal_labels_cannot_be_repeated_without_them(has_clas
 
 
 def test_class_sizes_do_not_reveal_the_split_of_a_sorted_table() -> None:
-    def list_hidden_positions(seed: int, **others: np.ndarray) -> set[int]:
+    def list_hidden_positions(seed: int) -> set[int]:
         days = np.sort(np.random.default_rng(seed).permutation(2_000).reshape(2, -1)).ravel() + 0.5
-        draft = build_competition({"day": days, **others, "price": np.arange(2_000) // 1_000}, OPTIONS)
+        draft = build_competition({"day": days, "price": np.arange(2_000) // 1_000}, OPTIONS)
         return set(np.flatnonzero(np.isin(days, load(draft.test_set)[INPUT][:, 0])))
 
     hidden = list_hidden_positions(0)
-    assert hidden == list_hidden_positions(0, colour=np.resize(["red", None, "blue", None], 2_000))
+    assert hidden == list_hidden_positions(0)
     assert len(hidden & list_hidden_positions(1)) < 0.4 * len(hidden)
 
 
-def test_seed_is_secret_if_rows_come_in_groups_and_zero_if_they_are_shuffled() -> None:
-    random = np.random.default_rng(0)
-    shops, classes = np.repeat(random.permutation(500), 4), random.integers(0, 2, 2_000)
-
-    assert choose_seed(classes, {"shop": shops}, has_classes=True) != 0
-    assert (
-        choose_seed(classes, {"shop": random.permutation(shops), "empty": np.full(2_000, None)}, has_classes=True) == 0
-    )
+def test_split_of_a_table_without_any_order_is_secret_too() -> None:
+    first, second = (list_hidden_days(np.random.default_rng(seed).normal(size=2_000)) for seed in range(2))
+    assert len(first & second) < 0.4 * len(first)
 
 
 @pytest.mark.parametrize("kind", ["table", "sentences", "images"])
@@ -124,12 +118,12 @@ def test_public_files_do_not_depend_on_hidden_rows(kind: str) -> None:
     inputs, labels = make_inputs(0), np.random.default_rng(2).normal(size=1_000)
     options = replace(OPTIONS, secrets=Secrets())
     labels = np.sort(1 * (labels > 0)) if kind == "images" else labels
-    first = build_competition({"x": inputs, "price": labels}, options)
-    classes = labels if kind == "images" else None
-    hidden = split_rows(np.arange(1_000), None, options, classes=classes, most=500).hidden
+    hidden = np.arange(1_000) % 2 == 1
+    marks = {SPLIT_COLUMN: np.where(hidden, "test", "train").tolist()}
+    first = build_competition({"x": inputs, "price": labels, **marks}, options)
     inputs[hidden] = make_inputs(1)[hidden]
     labels[hidden] += kind != "images"
-    second = build_competition({"x": inputs, "price": labels}, options)
+    second = build_competition({"x": inputs, "price": labels, **marks}, options)
 
     assert (first.artefacts, first.terms) == (second.artefacts, second.terms)
     assert first.test_set != second.test_set

@@ -21,10 +21,11 @@ from zarathustra.drafting.baselines.validation import (
     PseudoValues,
     Validation,
 )
+from zarathustra.drafting.findings import WeakBaseline
 from zarathustra.drafting.tensors import INPUT
 from zarathustra.formats.model_file import read_model
 from zarathustra.formats.open_architecture import parse_open_architecture
-from zarathustra.formats.preprocessing import Array
+from zarathustra.formats.preprocessing import Array, Media, RawPreprocessing, Supervised, is_unscaled
 from zarathustra.kinds.registry import get_kind
 from zarathustra.scoring.engines import build_graph
 
@@ -38,7 +39,7 @@ def train_baseline(problem: Problem, *, is_linear: bool, progress: Progress) -> 
     """Train a competition's baseline on all public rows, and return it with every candidate's validation scores.
 
     The baseline is the candidate with the best score that the architecture can express, unless `is_linear` is set. If
-    a candidate cannot be converted, the next best takes its place, with a warning.
+    a candidate cannot be converted, the next best takes its place, with a `WeakBaseline` warning.
     """
     with threadpool_limits(THREADS):
         models = get_kind(problem.preprocessing).build_candidates(problem, progress)
@@ -54,10 +55,23 @@ def train_baseline(problem: Problem, *, is_linear: bool, progress: Progress) -> 
             except Invalid as error:
                 if not others:
                     raise
-                warnings.append(f"A better baseline ({name}) could not be converted: {error.message}.")
+                finding = f"A better baseline ({name}) could not be converted: {error.message}."
+                warnings.append(WeakBaseline(f"{finding} Pass your own `model` (--model)."))
                 name, *others = others
             else:
                 return baseline, Validation(len(problem.validation_rows), runs, name, remark, warnings)
+
+
+def explain_weak_baseline(fitted: Supervised) -> str:
+    """Return why any usual model beats the best baseline that we can train on such data, or an empty text."""
+    if isinstance(fitted, Media) and is_unscaled(fitted):
+        return "The baseline is only a linear model, so a fine-tuned network is likely to win the whole prize."
+    if isinstance(fitted, RawPreprocessing) and len(fitted.target.classes) > MAX_BOOSTED_CLASSES:
+        return (
+            f"With more than {MAX_BOOSTED_CLASSES} classes, the baseline is only a linear model, so boosted trees are "
+            "likely to win the whole prize."
+        )
+    return ""
 
 
 def validate_references(problem: Problem, progress: Progress) -> Mapping[str, PseudoValues]:

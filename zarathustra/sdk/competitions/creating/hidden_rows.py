@@ -1,6 +1,6 @@
 """Encodes, validates and describes the rows whose labels entrants do not get."""
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Mapping
 from typing import Any, Final
 
 import numpy as np
@@ -12,14 +12,12 @@ from zarathustra.datasets.features import format_count, take_rows
 from zarathustra.drafting.baselines.objectives import fit_constant
 from zarathustra.drafting.baselines.problem import Folds, Problem, find_scale
 from zarathustra.drafting.baselines.validation import Validation, score_outputs
-from zarathustra.drafting.labels import Encoded, attach_labels, describe_rare_classes, warn_about_absent_classes
+from zarathustra.drafting.labels import Encoded, attach_labels, describe_rare_classes
 from zarathustra.drafting.options import Options
 from zarathustra.drafting.splitting import describe_split
 from zarathustra.formats.evaluators.holdout import MIN_ROWS
 from zarathustra.formats.metadata import clean_text
-from zarathustra.formats.metrics import get_metric
 from zarathustra.formats.preprocessing import (
-    Array,
     Columns,
     Supervised,
     apply_preprocessing,
@@ -31,9 +29,6 @@ from zarathustra.kinds.registry import get_kind
 from zarathustra.scoring.holdout import OUT_OF_RANGE
 
 TEST_SET_IS: Final = "The hidden test set is"
-MANY_DUPLICATES: Final = 0.01  # fraction of the hidden rows
-
-Unused = Sequence[tuple[Array, Array]]  # the training and the hidden values of each column that models do not get
 
 
 def build_problem(
@@ -55,10 +50,8 @@ def encode_rows(fitted: Supervised, columns: Columns, target: str, notes: dict[s
     return attach_labels(apply_preprocessing(fitted, columns), fitted, columns, target)
 
 
-def check_test_set(
-    problem: Problem, hidden: Encoded, notes: dict[str, str], *, min_rows: int = MIN_ROWS, unused: Unused = ()
-) -> list[str]:
-    """Validate a competition's test set, add remarks about it to `notes`, and return warnings.
+def check_test_set(problem: Problem, hidden: Encoded, notes: dict[str, str], *, min_rows: int = MIN_ROWS) -> None:
+    """Validate a competition's test set, and add remarks about it to `notes`.
 
     Raises Invalid(BAD_DATA) if it cannot be scored.
     """
@@ -80,18 +73,6 @@ def check_test_set(
     if target.classes:
         sizes = np.bincount(hidden.targets, minlength=len(target.classes))
         notes |= describe_rare_classes(dict(zip(target.classes, sizes.tolist(), strict=True)))
-    if duplicates := count_duplicates(training, hidden, unused):
-        notes["duplicates"] = (
-            f"{format_count(duplicates, 'hidden row')} with the same inputs and target as a training row"
-        )
-    warnings = warn_about_absent_classes(get_metric(problem.metric), hidden, target.classes)
-    if duplicates < MANY_DUPLICATES * rows:
-        return warnings
-    return [
-        *warnings,
-        f"{duplicates / rows:.0%} of the hidden rows are duplicates of training rows, so memorizing earns a gain. "
-        "Unless new data repeats rows as often, remove the duplicates or use `group` (--group).",
-    ]
 
 
 def encode_leaderboard(problem: Problem, columns: Columns, target: str) -> Encoded | None:
@@ -108,17 +89,6 @@ def encode_leaderboard(problem: Problem, columns: Columns, target: str) -> Encod
     except Invalid:  # for example, AUC on rows of one class
         return None
     return None if scores == OUT_OF_RANGE else rows
-
-
-def count_duplicates(training: Encoded, hidden: Encoded, unused: Unused = ()) -> int:
-    """Count the hidden rows that equal a training row, also in the `unused` columns."""
-    known = _hash_rows(training, [values for values, _ in unused])
-    return int(np.isin(_hash_rows(hidden, [values for _, values in unused]), known).sum())
-
-
-def _hash_rows(rows: Encoded, texts: Sequence[Array]) -> Array:
-    cells = zip(rows.inputs, rows.targets.reshape(len(rows.targets), -1), *texts, strict=True)
-    return np.fromiter((hash((x.tobytes(), y.tobytes(), *others)) for x, y, *others in cells), np.int64)
 
 
 def describe_rows(training: Encoded, hidden: Encoded, options: Options) -> dict[str, str]:

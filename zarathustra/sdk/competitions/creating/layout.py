@@ -1,6 +1,6 @@
 """Fits the preprocessing, the architecture and the evaluator of a competition to its training rows."""
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import Any, cast
 
@@ -11,10 +11,18 @@ from zarathustra.core.reasons import Reason
 from zarathustra.datasets.categories import list_categories
 from zarathustra.datasets.features import Features, Rows, drop_columns, find_labelled_rows, is_classification, take_rows
 from zarathustra.datasets.sources import Table
-from zarathustra.datasets.splits import Split
+from zarathustra.datasets.splits import Split, list_folds
 from zarathustra.datasets.tables.table import find_column, fold_name
 from zarathustra.datasets.tokens import read_tokenizer
 from zarathustra.drafting.baselines.networks import OUTPUT, describe_network
+from zarathustra.drafting.baselines.problem import LARGE_TABLE, Folds, sample_rows
+from zarathustra.drafting.equal_rows import (
+    derive_seed,
+    hash_column,
+    hash_inputs,
+    leave_out_copies,
+    number_equal_rows,
+)
 from zarathustra.drafting.labels import (
     Encoded,
     attach_labels,
@@ -26,7 +34,7 @@ from zarathustra.drafting.labels import (
 from zarathustra.drafting.metric_choice import choose_scoring
 from zarathustra.drafting.options import Options
 from zarathustra.drafting.parts import count_scorable_rows, describe_scoring, measure_target_scale
-from zarathustra.drafting.split_column import keep_split
+from zarathustra.drafting.split_column import TRAIN, keep_split, order_by_key, require_own_split
 from zarathustra.drafting.splitting import require_training_rows, split_rows
 from zarathustra.drafting.tensors import INPUT, TARGET, WEIGHT
 from zarathustra.formats.architecture import Input
@@ -41,7 +49,6 @@ from zarathustra.formats.preprocessing import (
 )
 from zarathustra.kinds.fitting import fit_features
 from zarathustra.kinds.registry import get_kind
-from zarathustra.sdk.competitions.creating.split_seed import choose_seed
 from zarathustra.sdk.templates.ceilings import (
     describe_open_architecture,
     describe_pretrained_architecture,
@@ -61,6 +68,7 @@ class Layout:
     architecture: bytes
     own_model: bytes
     evaluator: Mapping[str, Any]
+    folds: Folds
 
     @property
     def public(self) -> Rows:
@@ -68,42 +76,96 @@ class Layout:
         return self.split.public[-len(self.training.targets) :]
 
 
-def lay_out_within_limits(table: Table, keys: Array | None, options: Options) -> Layout:
-    """Split and encode a table. The limit on hidden rows depends on the features, which depend on the split."""
+@dataclass(frozen=True)
+class _Labelled:
+    """A table and its usable `rows`, with `options` that spell its column names as it does.
+
+    `classes` has a number for each usable row. `keys`, and the hashes of the `inputs`, cover all rows.
+    """
+
+    table: Table
+    options: Options
+    rows: Rows
+    classes: Array | None
+    keys: Array | None
+    inputs: Array
+
+    def number_related(self, rows: Rows) -> Array:
+        """Return a number for each of these rows, which is the same for those that must stay in one validation fold."""
+        return number_equal_rows(self.inputs[rows]) if self.keys is None else self.keys[rows]
+
+
+def lay_out_within_limits(table: Table, keys: Array | None, options: Options) -> tuple[Layout, Split, Sequence[str]]:
+    """Split and encode a table. The limit on hidden rows depends on the features, which depend on the split.
+
+    Also returns the split with the copies of public rows, which the layout's own leaves out, and warnings.
+    """
+    labelled, most = _select_labelled(table, keys, options), MAX_ROWS
+    rows, classes, options, inputs = labelled.rows, labelled.classes, labelled.options, labelled.inputs
+    outputs = 1 + (len(options.other_targets) if classes is None else int(classes.max()))
+    tokenizer = read_tokenizer(options.tokenizer) if options.tokenizer else b""
+    labels = hash_column(table.columns[table.target])
+    # With a saved split, the seed only orders the rows, and the public files must not depend on the hidden ones.
+    seeding = rows if table.subsets is None else rows[table.subsets[rows] == TRAIN]
+    seed = derive_seed(inputs[seeding], labels[seeding])
+    while True:
+        if table.subsets is None:
+            require_own_split(options)
+            sides = split_rows(
+                rows, keys, options, inputs=inputs, classes=classes, most=most, outputs=outputs, seed=seed
+            )
+        else:
+            sides = keep_split(rows, table.subsets, keys, options, inputs=inputs, most=most, outputs=outputs, seed=seed)
+        require_training_rows(sides, options.minimums.training_rows)
+        split, warnings = leave_out_copies(sides, inputs, labels, options)
+        layout = _lay_out(labelled, split, tokenizer)
+        rows_and_bytes = {"rows": layout.training.stored_rows, "row_bytes": layout.training.row_bytes}
+        allowed = count_scorable_rows(layout.architecture, layout.evaluator, **rows_and_bytes)
+        if len(split.hidden) <= allowed:
+            return layout, sides, warnings
+        most = min(allowed, most - 1)
+
+
+def lay_out_training_rows(table: Table, keys: Array | None, options: Options) -> Layout:
+    """Encode a table whose rows are all public. Their order must be random, or that of their times."""
+    labelled = _select_labelled(table, keys, options)
+    related = labelled.number_related(labelled.rows)
+    rows = labelled.rows[order_by_key(np.arange(len(related)), related, is_time=bool(options.time))]
+    return _lay_out(labelled, Split(rows, rows[:0]), b"")
+
+
+def _select_labelled(table: Table, keys: Array | None, options: Options) -> _Labelled:
     names, notes = list(table.columns), dict(table.notes)
     others = [find_column(name, names) for name in options.other_targets]
     weight = options.weight and find_column(options.weight, names)
     rows = select_complete_rows(
         table.columns, find_labelled_rows(table), other_targets=others, weight=weight, notes=notes
     )
-    table, labels = replace(table, notes=notes), table.columns[table.target][rows]
+    labels = table.columns[table.target][rows]
     if others and (options.has_classes or labels.dtype == object):
         raise Invalid(
             Reason.BAD_SETTING, "several targets must all be numeric: to predict classes, name one `target` (--target)"
         )
     has_classes = not others and is_classification(table, forced=options.has_classes)
-    classes = match_categories(list_categories(labels), labels) if has_classes else None
-    options, most = replace(options, other_targets=others, weight=weight, has_classes=has_classes), MAX_ROWS
-    outputs = 1 + (len(others) if classes is None else int(classes.max()))
-    tokenizer = read_tokenizer(options.tokenizer) if options.tokenizer else b""
-    inputs = {name: values for name, values in table.columns.items() if name != table.target}
-    seed = choose_seed(labels if classes is None else classes, inputs, has_classes=has_classes)
-    while True:
-        if table.subsets is None:
-            split = split_rows(rows, keys, options, classes=classes, most=most, outputs=outputs, seed=seed)
-        else:
-            split = keep_split(rows, table.subsets, keys, options, most=most, outputs=outputs, seed=seed)
-        require_training_rows(split, options.minimums.training_rows)
-        layout = _lay_out(table, keys, split, options, tokenizer)
-        rows_and_bytes = {"rows": layout.training.stored_rows, "row_bytes": layout.training.row_bytes}
-        allowed = count_scorable_rows(layout.architecture, layout.evaluator, **rows_and_bytes)
-        if len(split.hidden) <= allowed:
-            return layout
-        most = min(allowed, most - 1)
+    inputs = {name: values for name, values in table.columns.items() if name not in (table.target, weight, *others)}
+    meaningful = {table.text, _find_time_column(table, options), *table.dates}
+    return _Labelled(
+        replace(table, notes=notes),
+        replace(options, other_targets=others, weight=weight, has_classes=has_classes),
+        rows,
+        match_categories(list_categories(labels), labels) if has_classes else None,
+        keys,
+        hash_inputs(inputs, len(table.columns[table.target]), meaningful=meaningful),
+    )
 
 
-def _lay_out(table: Table, keys: Array | None, split: Split, options: Options, tokenizer: bytes) -> Layout:
-    """Encode the public rows of a split. The column names in `options` are spelled as in the table."""
+def _find_time_column(table: Table, options: Options) -> str | None:
+    return next((name for name in table.columns if fold_name(name) == fold_name(options.time or "")), None)
+
+
+def _lay_out(labelled: _Labelled, split: Split, tokenizer: bytes) -> Layout:
+    """Encode the public rows of a split."""
+    table, keys, options = labelled.table, labelled.keys, labelled.options
     options.progress(f"encoding {len(split.public):,} rows")
     labels = [*options.other_targets, *filter(None, [options.weight])]
     features = fit_features(
@@ -111,7 +173,7 @@ def _lay_out(table: Table, keys: Array | None, split: Split, options: Options, t
         split.public,
         has_classes=options.has_classes,
         is_raw=not options.is_fixed,
-        time=next((name for name in table.columns if fold_name(name) == fold_name(options.time or "")), None),
+        time=_find_time_column(table, options),
         extra_bytes=4 * (len(labels) + 1 if options.group else len(labels)),
         tokenizer=tokenizer,
     )
@@ -123,12 +185,14 @@ def _lay_out(table: Table, keys: Array | None, split: Split, options: Options, t
     needed = {
         name: values for name, values in columns.items() if name in (table.target, *labels) or name not in table.columns
     }
-    public = take_rows(needed, split.public[-len(features.targets) :])
-    training = attach_labels(features.inputs, fitted, public, table.target)
+    public = split.public[-len(features.targets) :]
+    training = attach_labels(features.inputs, fitted, take_rows(needed, public), table.target)
     architecture, own = _build_architecture_and_own_model(fitted, training, options)
     hidden = take_rows(needed, np.concatenate([split.leaderboard, split.hidden]))
     evaluator = _build_evaluator(fitted, training, hidden, table.target, options)
-    return Layout(split, features, fitted, columns, training, architecture, own, evaluator)
+    folds = list_folds(len(public), labelled.number_related(public), is_by_time=bool(options.time))
+    folds = [(rows, sample_rows(validation, LARGE_TABLE)) for rows, validation in folds]
+    return Layout(split, features, fitted, columns, training, architecture, own, evaluator, folds)
 
 
 def _build_evaluator(

@@ -13,14 +13,23 @@ from safetensors.numpy import load
 from zarathustra.core.errors import Invalid
 from zarathustra.core.limits import MAX_DATA_BYTES
 from zarathustra.core.reasons import Reason
-from zarathustra.datasets.features import HEADER_BYTES, take_rows
-from zarathustra.datasets.sources import Kind
+from zarathustra.datasets.features import HEADER_BYTES, Rows, take_rows
+from zarathustra.datasets.sources import Kind, Table, is_image_folder, load_cells
+from zarathustra.datasets.splits import Split
 from zarathustra.datasets.tokens import load_tokens
 from zarathustra.drafting.baselines.validation import PseudoValues, Validation
-from zarathustra.drafting.labels import Encoded, number_groups, select_complete_rows, to_encoded
+from zarathustra.drafting.equal_rows import derive_seed, hash_column, leave_out_copies
+from zarathustra.drafting.labels import (
+    Encoded,
+    leave_out_absent_classes,
+    number_groups,
+    select_complete_rows,
+    to_encoded,
+)
 from zarathustra.drafting.memory import explaining_memory_errors
 from zarathustra.drafting.options import Options
 from zarathustra.drafting.parts import Parts, count_scorable_rows
+from zarathustra.drafting.split_column import SPLIT_COLUMN, keep_split, take_split_column
 from zarathustra.drafting.splitting import find_keys, split_rows
 from zarathustra.drafting.tensors import GROUP, INPUT, TARGET, WEIGHT
 from zarathustra.formats.evaluators.holdout import BLOCKS
@@ -30,11 +39,14 @@ from zarathustra.formats.metadata import MAX_BYTES as MAX_METADATA_BYTES
 from zarathustra.formats.model_file import read_model
 from zarathustra.formats.preprocessing import (
     TEXT,
+    Array,
     Columns,
     Media,
     PredictionFiles,
     Supervised,
     TextPreprocessing,
+    apply_preprocessing,
+    encode_target,
     is_present,
     list_targets,
     match_categories,
@@ -43,9 +55,10 @@ from zarathustra.formats.preprocessing import (
 from zarathustra.formats.strict_json import encode_document, parse_object
 from zarathustra.formats.versions import EVALUATOR_11
 from zarathustra.kinds.originals import attach_originals
+from zarathustra.kinds.predictions.ids import has_columns, parse_column
 from zarathustra.kinds.registry import get_kind
 from zarathustra.kinds.text.baseline import validate_counts
-from zarathustra.kinds.text.competition import check_text_overlap, split_text
+from zarathustra.kinds.text.competition import leave_out_repeats, split_text
 from zarathustra.kinds.text.model import encode_text
 from zarathustra.scoring.engines import build_graph
 from zarathustra.scoring.holdout import score_blocks
@@ -56,13 +69,12 @@ from zarathustra.sdk.competitions.creating.hidden_rows import (
     TEST_SET_IS,
     build_problem,
     check_test_set,
-    count_duplicates,
     describe_rows,
     describe_test_set,
     encode_leaderboard,
     encode_rows,
 )
-from zarathustra.sdk.competitions.creating.split_seed import choose_seed
+from zarathustra.sdk.competitions.creating.split_table import save_split
 from zarathustra.sdk.competitions.sealing import load_secrets
 from zarathustra.sdk.projects import folder as files
 from zarathustra.sdk.templates.ceilings import upgrade_ops
@@ -70,7 +82,6 @@ from zarathustra.sdk.templates.folders import upgrade_engine
 
 __all__ = ["FinishedRound", "fetch_finished_round", "init_next_round"]
 
-MAX_EXTRA_DUPLICATES: Final = 0.2  # fraction of the hidden rows, on top of the last round's fraction
 REMARK: Final = "The validation rows are the last round's test set."
 
 
@@ -106,6 +117,7 @@ def init_next_round(folder: Path, last: FinishedRound, data: Path, options: Opti
     else:
         parts = _build_next_round_from_rows(last, fitted, data, options)
     draft = build_draft(parts, replace(options, secrets=load_secrets(folder)))
+    draft = save_split(folder, data, draft, options)
     write_draft(folder, draft, options)
     return draft
 
@@ -120,10 +132,17 @@ def _build_next_round_from_rows(last: FinishedRound, fitted: Supervised, data: P
     allowed = count_scorable_rows(last.artefacts.architecture, last.evaluator, rows=capacity, row_bytes=old.row_bytes)
     keys = find_keys(columns, target, options)
     outputs = len(fitted.target.classes) or len(list_targets(fitted))
-    labels = columns[target][rows]
-    labels = match_categories(fitted.target.classes, labels) if fitted.target.classes else labels
-    seed = choose_seed(labels, columns, has_classes=bool(fitted.target.classes))
-    split = split_rows(rows, keys, options, classes=None, most=allowed, is_first=False, outputs=outputs, seed=seed)
+    inputs, labels = _hash_new_rows(fitted, columns, rows)
+    seed = derive_seed(inputs, labels)
+    marks = _load_marks(data, target, len(inputs), options)
+    if marks.subsets is None:
+        sides = split_rows(
+            rows, keys, options, inputs=inputs, classes=None, most=allowed, is_first=False, outputs=outputs, seed=seed
+        )
+    else:
+        sides = keep_split(rows, marks.subsets, keys, options, inputs=inputs, most=allowed, outputs=outputs, seed=seed)
+    is_new_split = len(marks.lines) > 0 and marks.subsets is None and len(sides.public) > 0
+    split, warnings = _leave_out_known_rows(sides, inputs, labels, known, options)
     notes |= split.notes
     if fitted.group:  # without --group, each new row is a group of its own
         groups = keys if options.group and keys is not None else np.arange(len(columns[target]))
@@ -141,16 +160,15 @@ def _build_next_round_from_rows(last: FinishedRound, fitted: Supervised, data: P
     architecture = last.artefacts.architecture
     problem = build_problem(architecture, fitted, known, last.evaluator, [(earlier, later)])
     extended = build_problem(architecture, fitted, training, last.evaluator, [])
-    warnings = check_test_set(extended, hidden, notes, min_rows=options.min_hidden_rows)
-    repeated = count_duplicates(known, hidden) / len(hidden.targets)
-    if repeated > count_duplicates(old, released) / len(released.targets) + MAX_EXTRA_DUPLICATES:
-        raise Invalid(Reason.BAD_DATA, f"{repeated:.0%} of the rows to hide are public already: give only new rows")
+    check_test_set(extended, hidden, notes, min_rows=options.min_hidden_rows)
+    inherited = _inherit_from_last_round(last, validate_references(problem, options.progress), options)
+    inherited["evaluator"] = leave_out_absent_classes(last.evaluator, hidden, fitted.target.classes, notes)
     attachments: dict[str, bytes] = {}
     if isinstance(fitted, Media) and fitted.rows:
         fitted, attachments = _extend_originals(last, fitted, released, take_rows(columns, split.public))
 
     return Parts(
-        **_inherit_from_last_round(last, validate_references(problem, options.progress), options),
+        **inherited,
         preprocessing=fitted,
         training=training.to_file(),
         test_set=hidden.to_file(),
@@ -158,7 +176,39 @@ def _build_next_round_from_rows(last: FinishedRound, fitted: Supervised, data: P
         warnings=warnings,
         leaderboard=encode_leaderboard(problem, take_rows(columns, split.leaderboard), target),
         attachments=attachments,
+        split_lines=sides.renumber(marks.lines) if is_new_split else None,
     )
+
+
+def _load_marks(data: Path, target: str, rows: int, options: Options) -> Table:
+    """Return the `lines` and any `subsets` of the new rows. A folder has none, and neither has a sampled table."""
+    if is_image_folder(data) or len((raw := load_cells(data, [target])).lines) != rows:
+        return Table({}, target)
+    is_marked = has_columns(raw.cells.column_names, [SPLIT_COLUMN])
+    columns = {SPLIT_COLUMN: parse_column(raw, SPLIT_COLUMN, "text")[0]} if is_marked else {}
+    return take_split_column(Table(columns, target, lines=raw.lines), options)
+
+
+def _hash_new_rows(fitted: Supervised, columns: Columns, rows: Rows) -> tuple[Array, Array]:
+    """Return hashes of the inputs and the labels of all rows, in the form in which the last round stores them."""
+    target = columns[fitted.target.name]
+    labels = np.zeros(len(target))
+    classes = fitted.target.classes
+    labels[rows] = match_categories(classes, target[rows]) if classes else encode_target(fitted, target[rows])
+    return hash_column(apply_preprocessing(fitted, columns)), hash_column(labels)
+
+
+def _leave_out_known_rows(
+    split: Split, inputs: Array, labels: Array, known: Encoded, options: Options
+) -> tuple[Split, list[str]]:
+    """Run `leave_out_copies` with the last round's rows among the public ones."""
+    old_rows = len(inputs) + np.arange(len(known.targets))
+    inputs = np.append(inputs, hash_column(known.inputs))
+    labels = np.append(labels, hash_column(known.targets.reshape(len(old_rows), -1)[:, 0]))
+    found, warnings = leave_out_copies(
+        replace(split, public=np.append(split.public, old_rows)), inputs, labels, options
+    )
+    return replace(found, public=split.public), warnings
 
 
 def _extend_originals(
@@ -185,6 +235,8 @@ def _build_next_round_from_text(last: FinishedRound, fitted: TextPreprocessing, 
     allowed = count_scorable_rows(last.artefacts.architecture, last.evaluator, rows=0, row_bytes=4 * fitted.length)
     public, hidden = split_text(fitted, text.tokens, options.holdout, most=allowed)
     public = np.concatenate([old[TEXT], released[TEXT], public])
+    notes = dict(text.notes)
+    hidden, warnings = leave_out_repeats(public, hidden, fitted.length, notes, options)
     training, test_set = encode_text(fitted, public, tokenizer), encode_text(fitted, hidden)
     unit = last.artefacts.spec.evaluator.goals[0].unit
     references = validate_counts(old[TEXT], released[TEXT], fitted, unit=unit)
@@ -193,8 +245,8 @@ def _build_next_round_from_text(last: FinishedRound, fitted: TextPreprocessing, 
         preprocessing=fitted,
         training=training,
         test_set=test_set,
-        notes={"sequences": f"{training.rows:,} public, {test_set.rows:,} hidden", **text.notes},
-        warnings=check_text_overlap(public, hidden, fitted.length),
+        notes={"sequences": f"{training.rows:,} public, {test_set.rows:,} hidden", **notes},
+        warnings=warnings,
     )
 
 

@@ -13,7 +13,7 @@ from zarathustra.core.competition import Ending, Phase
 from zarathustra.core.events import Fact
 from zarathustra.core.formatting.amounts import ETH, Token, format_score
 from zarathustra.core.formatting.dates import format_date
-from zarathustra.core.formatting.explanations import explain_outcome
+from zarathustra.core.formatting.explanations import explain_outcome, explain_refused_win
 from zarathustra.core.messages import Message
 from zarathustra.core.outcomes import SCORED, Outcome
 from zarathustra.core.reasons import Reason
@@ -55,7 +55,7 @@ WORDS: Final[Mapping[type[Fact | Message], str]] = MappingProxyType(
         events.ProjectCancelled: "{place} is cancelled: its baseline could not be scored.",
         events.SubmissionCommitted: "{place} is committed.",
         events.SubmissionRevealed: "{place} is revealed.",
-        events.SubmissionOffered: "{place} is sealed: only operators can read it unless it wins {price} or more.",
+        events.SubmissionOffered: "{place} is offered at a price of {price}. Only operators can read it until it wins.",
         events.SubmissionReopened: "{place} has no verdict yet and gets another task. {meaning}",
         events.SubmissionExtended: "{place}: further tasks were prepaid: {tasks}.",
         events.SubmissionSettled: "{place} is settled: {outcome}. {meaning}",
@@ -127,6 +127,13 @@ REMINDERS: Final[Mapping[type[Reminder], str]] = MappingProxyType(
         ),
     }
 )
+WITH_SEALED_MODELS: Final[Mapping[type, str]] = MappingProxyType(
+    {events.SubmissionRevealed: "{place} is ready for its evaluation."}
+)
+# A sealed model loses nothing by an expiry, so its contributor need not prepay further tasks.
+FOR_OFFER: Final[Mapping[type, str]] = MappingProxyType(
+    {**WITH_SEALED_MODELS, events.SubmissionReopened: "{place} has no verdict yet and gets another task."}
+)
 # In a competition the baseline's first score is not the one to beat, and `ClaimEnded` says what becomes of the bond.
 IN_COMPETITION: Final[Mapping[type, str]] = MappingProxyType(
     {
@@ -190,13 +197,10 @@ def describe(
     verdict has no numbers, because on-chain scores may be scaled or logarithmic.
     """
     values = {name: _format_field(name, value, fact, token) for name, value in vars(fact).items()}
-    special = WITH_CHECK if subject.has_check else IN_COMPETITION if subject.is_competition else {}
-    if subject.is_class:
-        special = IN_GRADED_CLASS if subject.is_graded_by_host else IN_CLASS
-    template = special.get(type(fact)) or _TEMPLATES[type(fact)]
+    template = _choose_wording(subject).get(type(fact)) or _TEMPLATES[type(fact)]
     meaning = _explain_event(fact, token, subject.payee)
     if isinstance(fact, events.SubmissionSettled):
-        meaning = _explain_verdict(fact, measure, subject.min_gain)
+        meaning = _explain_verdict(fact, subject, measure, token)
     if isinstance(fact, events.ModelImproved) and measure:
         meaning = f", better by at least {measure.format_gain(fact.gain_lower_bound)} in {name_distance(measure)}"
     if subject.is_graded_by_host and isinstance(fact, events.CheckEnded) and fact.release_until:
@@ -212,6 +216,19 @@ def build_link(portal_url: str, subject: Subject) -> str:
         return f"{base}/operators" if subject.operators else f"{base}/network"
     project = f"{base}/projects/{subject.project_id}"
     return project if subject.index is None else f"{project}/submissions/{subject.index}"
+
+
+def _choose_wording(subject: Subject) -> Mapping[type, str]:
+    """Return the templates that replace the usual ones for this kind of project or submission."""
+    if subject.is_class:
+        return IN_GRADED_CLASS if subject.is_graded_by_host else IN_CLASS
+    if subject.has_check:
+        return WITH_CHECK
+    if subject.is_competition:
+        return IN_COMPETITION
+    if subject.price is not None:
+        return FOR_OFFER
+    return WITH_SEALED_MODELS if subject.sealed_terms else {}
 
 
 def _describe_subject(subject: Subject) -> str:
@@ -238,18 +255,29 @@ def _explain_event(fact: Fact | Message | Reminder, token: Token | None, payee: 
             return _explain_owners_duty(fact, token)
 
 
-def _explain_verdict(fact: events.SubmissionSettled, measure: Measure | None, min_gain: int | None) -> str:
+def _explain_verdict(
+    fact: events.SubmissionSettled, subject: Subject, measure: Measure | None, token: Token | None
+) -> str:
     champion, challenger = fact.champion_score, fact.challenger_score
     if fact.index == BASELINE:
         return "The baseline is accepted." if fact.outcome is Outcome.NOT_IMPROVED else explain_outcome(fact.outcome)
     if fact.outcome is Outcome.NOT_IMPROVED:
-        miss = explain_miss(
-            measure, champion=champion, challenger=challenger, bound=fact.gain_lower_bound, min_gain=min_gain
-        )
-        return explain_outcome(fact.outcome, miss=miss)
+        return explain_outcome(fact.outcome, miss=_explain_miss(fact, subject, measure, token))
+    meaning = explain_outcome(fact.outcome, is_sealed=subject.sealed_terms is not None)
     if measure and fact.outcome in SCORED:
-        return f"The test gave {measure.format_change(champion, challenger)}. {explain_outcome(fact.outcome)}"
-    return explain_outcome(fact.outcome)
+        return f"The test gave {measure.format_change(champion, challenger)}. {meaning}"
+    return meaning
+
+
+def _explain_miss(
+    fact: events.SubmissionSettled, subject: Subject, measure: Measure | None, token: Token | None
+) -> str:
+    terms, bound = subject.sealed_terms, fact.gain_lower_bound
+    if terms and token and subject.price is not None and bound >= terms.min_gain:
+        return explain_refused_win(terms, gain=bound, price=subject.price, token=token)
+    return explain_miss(
+        measure, champion=fact.champion_score, challenger=fact.challenger_score, bound=bound, min_gain=subject.min_gain
+    )
 
 
 def _explain_owners_duty(fact: Fact | Message | Reminder, token: Token | None) -> str:

@@ -27,6 +27,7 @@ from zarathustra.chain.deployments.addresses import parse_address
 from zarathustra.core.config_files import decode_text, parse_toml
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
+from zarathustra.core.rewards import RewardSchedule
 from zarathustra.core.types import Address, ProjectId
 from zarathustra.runtime.settings import Secret
 from zarathustra.system.manual import link_pages
@@ -68,6 +69,8 @@ class Subject:
     payee: Address | None = None  # of a winning claim, if not its author
     is_graded_by_host: bool = False  # whether it is a class that needs no release
     min_gain: int | None = None  # of a project with a cap, where a model can reach it and still miss
+    sealed_terms: RewardSchedule | None = None  # of a project that takes sealed models
+    price: int | None = None  # of a submission that was offered sealed
 
 
 @dataclass(frozen=True)

@@ -1,10 +1,12 @@
 """Looks up the project, submission and contributor of an event. Many events carry only a task id."""
 
 import sqlite3
+from collections.abc import Collection
 from typing import Any, Final
 
 from services.notifier.competitions import Competitions
 from services.notifier.rules import Subject
+from services.notifier.sealed_projects import SealedProjects
 from services.notifier.states import build_claims
 from zarathustra.core import events
 from zarathustra.core.events import Fact
@@ -42,8 +44,9 @@ OF_CLAIM: Final = (
 class Subjects:
     """A SQLite index from tasks to submissions and contributors, built from contract events."""
 
-    def __init__(self, connection: sqlite3.Connection) -> None:
+    def __init__(self, connection: sqlite3.Connection, *, sealing_markets: Collection[int] = ()) -> None:
         self._connection = connection
+        self._sealed = SealedProjects(connection, sealing_markets)
         connection.executescript(SCHEMA)
         self.competitions = Competitions(connection)
 
@@ -52,6 +55,7 @@ class Subjects:
 
         After a reorg, the new event overwrites the old.
         """
+        self._sealed.learn(fact)
         match fact:
             case events.ProjectCreated():
                 self._upsert("projects", id=fact.project_id, token=fact.params.token)
@@ -84,6 +88,8 @@ class Subjects:
             is_class=self.competitions.is_class(project_id),
             payee=self._find_payee(fact),
             min_gain=cap[0] if cap else None,
+            sealed_terms=self._sealed.find_terms(project_id),
+            price=self._sealed.find_price(project_id, index),
         )
 
     def find_contributor(self, project_id: ProjectId | None, index: int | None) -> Address | None:

@@ -20,6 +20,7 @@ from services.notifier.tokens import FetchToken
 from zarathustra.bus.kafka.reading import iter_topic
 from zarathustra.chain.deployments.deployment import load_deployment
 from zarathustra.chain.nodes.rpc import HttpRpc
+from zarathustra.chain.port import Deployment
 from zarathustra.chain.token_reader import TokenReader
 from zarathustra.core.digests import Domain
 from zarathustra.core.errors import Invalid
@@ -51,7 +52,7 @@ async def start(settings: Settings, runtime: Runtime) -> None:
     async with (
         open_webhook(settings) as deliver,
         open_erc20_lookup(settings, deployment.chain_id) as fetch_token,
-        open_rules(settings, runtime, fetch_token, iter_history) as (hear, couriers),
+        open_rules(settings, runtime, deployment, fetch_token, iter_history) as (hear, couriers),
         open_kafka(settings, runtime, group=settings.group, topics=TOPICS) as bus,
     ):
         jobs = {**build_jobs(settings, runtime, bus, deliver, domain, hear), **couriers}
@@ -98,7 +99,11 @@ async def open_erc20_lookup(settings: Settings, chain_id: int) -> AsyncIterator[
 
 @asynccontextmanager
 async def open_rules(
-    settings: Settings, runtime: Runtime, fetch_token: FetchToken | None = None, iter_history: IterHistory | None = None
+    settings: Settings,
+    runtime: Runtime,
+    deployment: Deployment,
+    fetch_token: FetchToken | None = None,
+    iter_history: IterHistory | None = None,
 ) -> AsyncIterator[tuple[Hear | None, Mapping[str, Job]]]:
     """Load the rules and open the outbox. Yield the event callback and the delivery jobs.
 
@@ -112,7 +117,7 @@ async def open_rules(
     async with open_session(settings) as session, store as artefacts:
         channels = {name: await open_channel(settings, session, one) for name, one in rules.channels.items()}
         with closing(open_file(settings.outbox_file)) as connection:
-            outbox, subjects = Outbox(connection), Subjects(connection)
+            outbox, subjects = Outbox(connection), Subjects(connection, sealing_markets=deployment.sealing_markets)
             if iter_history is not None:
                 await restore_history(connection, subjects, iter_history)
             dispatcher = NotificationDispatcher(

@@ -80,6 +80,12 @@ class Deployment:
         }
 
     @property
+    def sealing_markets(self) -> frozenset[int]:
+        """The numbers of the markets that take sealed models."""
+        releases = {number: self.get_release(ProjectId(number * PROJECTS_OF_MARKET)) for number in self.markets}
+        return frozenset(number for number, release in releases.items() if release.seals_models)
+
+    @property
     def newest_market(self) -> int:
         """The number of the newest market, in which new projects are created."""
         return max(self.markets)

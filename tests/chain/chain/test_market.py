@@ -28,7 +28,14 @@ from tests.kit.chain.market import (
     make_sender,
     open_market,
 )
-from zarathustra.chain.abi import DEPLOYMENT_FACTORY, FACT_CLASSES, GATEWAYS, MODEL_SUBMISSION, encode_call, load_abi
+from zarathustra.chain.abi import (
+    DEPLOYMENT_FACTORY,
+    FACT_CLASSES,
+    GATEWAYS,
+    MODEL_SUBMISSION,
+    encode_call,
+    load_abi,
+)
 from zarathustra.chain.contracts import COIN, SendingContract
 from zarathustra.chain.deployments.deploy import ORDER, deploy, plan_deployment
 from zarathustra.chain.deployments.releases import DESKS, SECOND, find_desk
@@ -52,7 +59,7 @@ from zarathustra.core.events import (
     TaskUnfinished,
 )
 from zarathustra.core.outcomes import Code, Outcome
-from zarathustra.core.project import ProjectStatus, SubmissionStatus
+from zarathustra.core.project import MIN_TURN_BLOCKS, ProjectStatus, SubmissionStatus
 from zarathustra.core.reasons import Reason
 from zarathustra.core.task import TaskStatus
 from zarathustra.core.types import (
@@ -76,8 +83,8 @@ pytest_plugins = ["tests.kit.chain.anvil_fixture"]
 UNKNOWN_TASK = TaskId(b"\x01" * 32)
 # This event needs 16,000 blocks of unbonding, so the unit tests cover its decoding.
 SLOW_EVENTS = {"OperatorExited"}
-# These need a second market, an author's signature or a waiting queue head. The property tests decode them.
-RARE_EVENTS = {"FeesClaimedIn", "HeadWaits", "SubmissionPaidFor", "TaskUnfinished"}
+# These need a second market, an author's signature or a slow model. The property tests decode them.
+RARE_EVENTS = {"FeesClaimedIn", "SubmissionPaidFor", "TaskUnfinished"}
 # These need a stake below the minimum, or an extended task, which has its own test.
 RARE_EVENTS |= {"OperatorJailed", "OperatorUnjailed", "SubmissionExtended"}
 # These need a gate or a competition, which have their own tests.
@@ -113,7 +120,8 @@ async def test_contracts_deploy_at_the_computed_addresses_from_a_used_account(rp
     await mine(rpc, 3)
     first, second = await deploy_market(rpc), await deploy_market(rpc)
     assert first.deployment.model_submission != second.deployment.model_submission
-    assert second.deployment.deployed_at == first.deployment.deployed_at + len((DEPLOYMENT_FACTORY, *ORDER, GATEWAYS))
+    contracts = (DEPLOYMENT_FACTORY, *ORDER, GATEWAYS, "OperatorKeys")
+    assert second.deployment.deployed_at == first.deployment.deployed_at + len(contracts)
 
 
 async def test_deployment_fails_if_the_last_contract_has_an_unexpected_address(rpc: HttpRpc) -> None:
@@ -389,10 +397,17 @@ async def play_every_event(market: TestMarket, project_id: ProjectId) -> None:
     await market.governance.increase_stake(OperatorId(market.operators[0].address), Wei(1), value=Wei(1))
     await market.owner_market.top_up(project_id, pool=FEE, budget=FEE, value=Wei(2 * FEE))
 
-    await market.commit_and_reveal(project_id, "bafkbetter")
-    await market.certify(IMPROVED)
+    undone = await market.win_sealed(project_id, b"never opened", publishes_key=False)
+    await market.shorten_key_wait(project_id, undone.index)
+    await market.owner_market.undo_win(project_id, undone.index)
+    await market.win_sealed(project_id, b"better")
     await market.commit_and_reveal(project_id, "bafkworse")
     await market.certify(WORSE)
+
+    await market.contributor_market.commit(project_id, market.build_commitment(project_id, "bafkabsent"), value=BOND)
+    for blocks in (make_params().reveal_blocks, MIN_TURN_BLOCKS):  # its time to offer, and then its turn
+        await mine(market.rpc, blocks + 1)
+        await market.owner_market.advance(project_id, 1)
 
     await market.commit_and_reveal(project_id, "bafkslow")
     await market.certify(Verdict(is_approved=False))

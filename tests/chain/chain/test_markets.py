@@ -23,13 +23,13 @@ from tests.kit.chain.market import (
     TestMarket,
     Verdict,
     deploy_first_release,
-    deploy_record,
     deploy_release,
     make_sender,
     open_market,
 )
 from tests.kit.command_line import fill_folder, run_command
 from zarathustra.chain import abi
+from zarathustra.chain.contract_releases import SEVENTH
 from zarathustra.chain.contracts import SendingContract
 from zarathustra.chain.deployments.deploy import deploy_market
 from zarathustra.chain.deployments.deployment import DeploymentRecord, dump_record, parse_record
@@ -84,13 +84,14 @@ async def check_reader_with_the_old_file(rpc: HttpRpc, record: DeploymentRecord)
 
 
 async def test_old_project_ends_in_the_old_market_and_new_one_starts_in_the_new(rpc: HttpRpc) -> None:
-    first = await deploy_record(rpc)
+    first = await deploy_release(rpc, SEVENTH)
     market = open_market(rpc, first)
     await market.register_operators()
     old = await publish(market)
 
     record = parse_record(dump_record(await deploy_market(make_sender(rpc, DEV_KEYS[0]), rpc, first, NUMBER)))
-    market = replace(market, record=record)
+    market = open_market(rpc, record)
+    await market.publish_operator_keys()
     owner, contributor = (open_account(market, ACCOUNTS[number]) for number in (OWNER, CONTRIBUTOR))
     with pytest.raises(Invalid) as caught:
         await publish(market)

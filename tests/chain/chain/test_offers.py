@@ -18,14 +18,13 @@ from tests.kit.chain.market import (
     make_params,
 )
 from tests.kit.chain.releases import on_unsealed_contracts
-from zarathustra.chain.awaited_keys import UNDO_MARGIN_BLOCKS
 from zarathustra.chain.operator_keys import OperatorKeysContract, get_key_domain
 from zarathustra.chain.sending.transactions import Sender
 from zarathustra.chain.stored import RewardStatus
 from zarathustra.core.digests import Domain, offer_digest
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.project import KEY_BLOCKS, MIN_TURN_BLOCKS, Offer
-from zarathustra.core.sealing import Recipients
+from zarathustra.core.sealing import LATE_KEY_BLOCKS, Recipients
 from zarathustra.formats.sealed_model import derive_operator_key, hash_key, open_model
 from zarathustra.signing.ecdsa import sign_digest
 from zarathustra.signing.operator_key import sign_operator_key
@@ -96,7 +95,7 @@ async def test_late_key_is_held_back_and_the_win_is_undone(market):
     sealed = await market.win_sealed(project_id, b"weights", publishes_key=False)
     until = (await market.reader.fetch_withheld(project_id, sealed.index)).until
     assert until == await market.tasks.fetch_block_number() + KEY_BLOCKS
-    await market.shorten_key_wait(project_id, sealed.index, blocks_left=UNDO_MARGIN_BLOCKS + 2)
+    await market.shorten_key_wait(project_id, sealed.index, blocks_left=LATE_KEY_BLOCKS + 2)
     assert await market.reader.fetch_is_key_due(project_id, sealed.index)
 
     await market.rpc.call("anvil_mine", "0x1")

@@ -22,7 +22,7 @@ from zarathustra.core.errors import Invalid
 pytest_plugins = ["tests.kit.chain.anvil_fixture"]
 
 KEY = DEV_KEYS[OWNER]
-STEPS = [abi.DEPLOYMENT_FACTORY, *ORDER, abi.GATEWAYS]
+STEPS = [abi.DEPLOYMENT_FACTORY, *ORDER, abi.GATEWAYS, abi.OPERATOR_KEYS]
 SEND = "eth_sendRawTransaction"
 
 
@@ -123,7 +123,7 @@ async def test_corrected_parameter_costs_only_the_contracts_that_were_missing(rp
     with pytest.raises(Invalid, match="maxPending"):
         await run(rpc, max_pending=0)
     await run(rpc, paid := [])
-    assert paid == [abi.MODEL_SUBMISSION, abi.GATEWAYS]
+    assert paid == [abi.MODEL_SUBMISSION, abi.GATEWAYS, abi.OPERATOR_KEYS]
 
 
 async def test_contracts_with_other_founders_are_not_continued(rpc: HttpRpc) -> None:
@@ -148,7 +148,8 @@ async def test_market_and_gateways_cut_at_every_transaction_continue(market: Tes
         sender = make_sender(rpc, KEY)
         return await add_gateways(sender, rpc, await deploy_market(sender, rpc, market.record, 1))
 
-    before, transactions = await count_sent(market.rpc), len(MARKET_CONTRACTS) + 3  # two factories, and Gateways
+    before = await count_sent(market.rpc)
+    transactions = len((abi.OPERATOR_KEYS, *MARKET_CONTRACTS, abi.GATEWAYS)) + 3  # and a factory for each part
     for _ in range(transactions):
         with pytest.raises(KilledError):
             await upgrade(DyingRpc(market.rpc, 1, SEND))

@@ -383,6 +383,10 @@ def test_market_added_to_a_second_release_deployment_has_a_holdout_contract(bare
     extended = bare.folder / "extended.json"
     assert bare.act(STRANGER, "deploy-market", "1", "--out", str(extended)).status == 0
     extended.replace(bare.network)
+    bare.on_chain(lambda rpc: open_market(rpc, bare.record).register_operators(publishes_keys=False))
+    refused = bare.act(ACCOUNTS[OWNER], "admit-market", "1")
+    assert (refused.status, "too few operators have published a key" in refused.err) == (FAILED, True)
+    bare.on_chain(lambda rpc: open_market(rpc, bare.record).publish_operator_keys())
     assert bare.act(ACCOUNTS[OWNER], "admit-market", "1").status == 0
     deployment = bare.record.deployment
     assert (deployment.release, list(deployment.holdouts)) == (SECOND, [1])

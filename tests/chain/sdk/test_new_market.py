@@ -1,24 +1,37 @@
-"""Tests of the step that gives a network of contracts 0.6.0 the newest market."""
+"""Tests of the step that gives a network of earlier contracts the newest market."""
 
 from dataclasses import replace
+from functools import partial
 from pathlib import Path
 
 import pytest
 from yarl import URL
 
-from devnet.keys import create_administrator_key
+from devnet.keys import create_administrator_key, create_operator_keys
 from devnet.parts.anvil import Anvil
 from devnet.testnet import Parts, add_requested_market
 from devnet.token import allow_tokens, deploy_token
 from tests.kit.chain.earlier_releases import deploy_earlier
-from tests.kit.chain.market import DEV_KEYS, OWNER, TestMarket, build_parameters, make_sender
+from tests.kit.chain.market import (
+    DEV_KEYS,
+    IMPROVED,
+    OPERATOR_KEYS,
+    OWNER,
+    TestMarket,
+    Verdict,
+    build_parameters,
+    make_params,
+    make_sender,
+    open_market,
+)
 from tests.kit.paths import ROOT
-from zarathustra.chain.contract_releases import MARKET_CONTRACTS, NEWEST, SIXTH
+from zarathustra.chain.contract_releases import FIRST, MARKET_CONTRACTS, NEWEST, RELEASES, SEVENTH, SIXTH
 from zarathustra.chain.deployments.deploy_parameters import TimelockParameters
-from zarathustra.chain.deployments.deployment import dump_record, load_record
+from zarathustra.chain.deployments.deployment import dump_record, load_record, parse_record
 from zarathustra.chain.governing.administration import fetch_min_fee
 from zarathustra.chain.market import MarketReader
 from zarathustra.chain.nodes.rpc import HttpRpc
+from zarathustra.chain.operator_keys import OperatorKeysReader
 from zarathustra.chain.sending.wallet import UserAccountSender
 from zarathustra.core.errors import Invalid
 from zarathustra.sdk.administration.folder_release import RELEASE_FILE
@@ -63,7 +76,7 @@ async def test_step_that_dies_after_every_transaction_sends_each_only_once(
         raise KilledError
 
     monkeypatch.setattr(UserAccountSender, "send", send_and_die)
-    for _ in ("factory", *MARKET_CONTRACTS, "schedule", "execute"):
+    for _ in ("factory", "OperatorKeys", "factory", *MARKET_CONTRACTS, "schedule", "execute"):
         with pytest.raises(KilledError):
             await add_newest_market(file, KEY, poll_seconds=POLL_SECONDS)
     deployment = (await add_newest_market(file, KEY)).deployment
@@ -77,13 +90,50 @@ async def test_tokens_keep_their_fees_even_if_those_changed_after_an_abandoned_r
     anvil: Anvil, market: TestMarket
 ) -> None:
     file = NetworkFile((anvil.url,), "", market.record)
-    await add_newest_market(file, KEY, poll_seconds=POLL_SECONDS)
+    add = partial(add_newest_market, file, KEY, signing_keys=[keys.ecdsa for keys in OPERATOR_KEYS])
+    await add(poll_seconds=POLL_SECONDS)
     allowed, forbidden = [(await deploy_token(market.rpc, market.contributor)).address for _ in range(2)]
     for min_fees in ({allowed: 7, forbidden: 8}, {forbidden: 0}):
         await allow_tokens(file, KEY, min_fees, poll_seconds=POLL_SECONDS)
-    record = await add_newest_market(file, KEY, poll_seconds=POLL_SECONDS)
+    record = await add(poll_seconds=POLL_SECONDS)
     assert record.deployment.newest_market == 2
     assert [await fetch_min_fee(market.rpc, record, token) for token in (allowed, forbidden)] == [7, 0]
+
+
+@pytest.mark.parametrize(
+    "market",
+    [
+        pytest.param(release, id=release.name, marks=[] if release is SEVENTH else [pytest.mark.slow])
+        for release in RELEASES[1:-1]
+    ],
+    indirect=True,
+)
+async def test_market_waits_for_a_quorum_of_keys_and_then_pays_a_sealed_model(anvil: Anvil, market: TestMarket) -> None:
+    file, saved = NetworkFile((anvil.url,), "", market.record), []
+    own_keys = [keys.ecdsa for keys in OPERATOR_KEYS[:2]]
+    with pytest.raises(Invalid, match="restart its services") as refusal:
+        await add_newest_market(file, KEY, signing_keys=own_keys, save=saved.append, poll_seconds=POLL_SECONDS)
+    assert [keys.operator_id.hex() in str(refusal.value) for keys in OPERATOR_KEYS] == [False, False, True, True]
+    (record,) = saved
+    assert await market.reader.fetch_unlisted_markets() == [] == list(record.markets)
+
+    await open_market(market.rpc, record).publish_operator_keys(OPERATOR_KEYS[2:3])
+    added = await add_newest_market(replace(file, record=record), KEY, poll_seconds=POLL_SECONDS)
+
+    market = open_market(market.rpc, parse_record(dump_record(added)))
+    assert (market.record.operator_keys, market.deployment.sealing_markets) == (record.operator_keys, {1})
+    project_id = await market.owner_market.create_project(make_params())
+    await market.certify(Verdict())
+    await market.win_sealed(project_id, b"weights", IMPROVED)
+    assert await market.reader.fetch_credit(market.contributor.address, bytes(20)) > make_params().max_reward
+
+
+@pytest.mark.parametrize("market", [FIRST], ids=["0.1.0"], indirect=True)
+async def test_network_that_takes_no_market_pays_for_nothing(anvil: Anvil, market: TestMarket) -> None:
+    height = await market.rpc.call("eth_blockNumber")
+    with pytest.raises(Invalid, match="earlier_contracts"):
+        await add_newest_market(NetworkFile((anvil.url,), "", market.record), KEY)
+    assert await market.rpc.call("eth_blockNumber") == height
 
 
 async def test_network_of_the_newest_contracts_gets_no_market(anvil: Anvil, market: TestMarket) -> None:
@@ -102,6 +152,7 @@ async def test_one_server_needs_the_upgrade_and_resumes_after_a_kill(
     hidden.rename(folder.path / RELEASE_FILE)
 
     record = await add_market(folder)
+    assert await OperatorKeysReader(rpc, record.deployment).fetch_key(folder.operator.operator_id)
     height = await rpc.call("eth_blockNumber")
     save_network(old, folder.network_file)  # as after a kill before the last file
     for _ in range(2):
@@ -112,6 +163,7 @@ async def test_one_server_needs_the_upgrade_and_resumes_after_a_kill(
 
 async def test_test_network_adds_only_the_market_that_is_named(anvil: Anvil, rpc: HttpRpc, tmp_path: Path) -> None:
     await found(anvil, rpc, create_administrator_key(tmp_path / "administrator").key, tmp_path)
+    operator = create_operator_keys(1, tmp_path / "operator-1")
 
     async def request(name: str) -> int:
         await add_requested_market(Parts(anvil.url, "", "", operators=1, market=name), tmp_path, None)
@@ -119,4 +171,6 @@ async def test_test_network_adds_only_the_market_that_is_named(anvil: Anvil, rpc
 
     with pytest.raises(Invalid, match=f"can add the market {NEWEST.name}, but not true"):
         await request("true")
-    assert [await request(release.name) for release in (SIXTH, NEWEST, NEWEST, SIXTH)] == [0, 1, 1, 1]
+    assert [await request(release.name) for release in (SIXTH, NEWEST, NEWEST, SEVENTH)] == [0, 1, 1, 1]
+    deployment = load_record(tmp_path / "deployment.json").deployment
+    assert await OperatorKeysReader(rpc, deployment).fetch_key(operator.operator_id)

@@ -52,7 +52,7 @@ def test_topics_of_every_event_match_web3(contract: str) -> None:
 
 
 def test_market_constructor_encoding_matches_web3() -> None:
-    addresses = tuple(Address(bytes([number]) * 20) for number in range(1, 8))
+    addresses = tuple(Address(bytes([number]) * 20) for number in range(1, 9))
     limits = MarketLimits(16, 2, 7_200, 10, 0, 14_400, 7_200, Wei(10**17), Wei(10**14))
     arguments = (*addresses, limits, ((addresses[0], 250_000, 10**9),))
     ours = load_abi(abi.MODEL_SUBMISSION)

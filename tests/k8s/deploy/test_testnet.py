@@ -47,6 +47,8 @@ def test_added_market_makes_every_service_wait_for_the_new_deployment(render_wit
     written = f"net-{options['--network-config']}-{options['--add-market']}"
     for service in ("performer", "validator", "aggregator", "gateway", "indexer", "notifier", "portal", "relayer"):
         assert {source["name"] for source in list_sources(select_pods(objects, service)[0], "configMap")} == {written}
+    (role,) = (one for one in objects if (one["kind"], one["metadata"]["name"]) == ("Role", "net-founding"))
+    assert role["rules"][-1]["resourceNames"] == ["net-administrator", *(f"net-operator-{one}" for one in (1, 2, 3))]
     with pytest.raises(HelmError, match="addMarket"):
         render_with("testnet: {addMarket: true}")
 

@@ -129,8 +129,8 @@ class Upgrade:
         assert load_network(self.private.network_file).deployment.newest_market == 0
         printed, repeated = (self._type("admin", f"zarathustra network add-market {HOST}") for _ in range(2))
         assert printed == repeated
-        factory_and_admission = 2
-        assert self._count_administrators_transactions() - before == len(MARKET_CONTRACTS) + factory_and_admission
+        steps = ("factory", "OperatorKeys", "the operator's key", "factory", *MARKET_CONTRACTS, "admission")
+        assert self._count_administrators_transactions() - before == len(steps)
         self._restart()
         return printed
 

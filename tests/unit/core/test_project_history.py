@@ -107,6 +107,14 @@ def test_overturned_win_puts_the_previous_two_champions_back_in_the_archive() ->
     assert apply(history, events.ChampionRestored(PROJECT, 2)).archived == {0, 1, 2}
 
 
+def test_undoing_a_chain_of_wins_restores_the_champion_before_them() -> None:
+    won = apply(OPENED, *(fact for index in (1, 2, 3) for fact in evaluate(index, is_better=True)))
+    undone = apply(won, events.WinUndone(PROJECT, 2), events.ChampionRestored(PROJECT, 1), events.WinUndone(PROJECT, 3))
+    assert (undone.archived, undone.models[1].cid) == ({0, 1}, "model 1")
+    assert undone.list_recent(11) == [2, 3]  # a running task can still have the last of them as its champion
+    assert apply(undone, *evaluate(4, is_better=True)).archived == {0, 1, 4}
+
+
 def test_losing_models_are_forgotten_four_weeks_after_their_verdict() -> None:
     history = apply(OPENED, *evaluate(1, is_better=True), *evaluate(2))
     assert (history.list_recent(9 + KEPT_BLOCKS), history.list_recent(10 + KEPT_BLOCKS)) == ([2], [])

@@ -10,7 +10,7 @@ from tests.kit.chain.accounts import open_account
 from tests.kit.chain.market import ACCOUNTS, CONTRIBUTOR, ETHER, Verdict, make_params
 from zarathustra.core.outcomes import Outcome
 from zarathustra.core.project import RewardRule
-from zarathustra.core.rewards import compute_reward, compute_score_to_beat, compute_unpaid, is_paid_for
+from zarathustra.core.rewards import compute_payout, compute_reward, compute_score_to_beat, compute_unpaid, is_paid_for
 from zarathustra.sdk.audits.disputes import dispute, fetch_disputable
 from zarathustra.sdk.audits.verdicts import fetch_cap_evidence
 from zarathustra.sdk.evaluation.dry_runs import judge
@@ -74,3 +74,37 @@ async def test_capped_rewards_equal_the_contracts_and_can_be_reconstructed_later
     for index, score, block, unpaid, reward in history:
         evidence = await fetch_cap_evidence(client.reader, 1, index, block)
         assert (compute_unpaid(evidence.project, evidence.ledger, score), evidence.reward) == (unpaid, reward)
+
+
+@pytest.mark.parametrize("rule", RewardRule)
+async def test_reward_below_the_price_is_a_miss_as_in_the_contract(market, rule):
+    terms = replace(make_params(pool=100 * ETHER), budget=ETHER, reward_rule=rule, reward_rate=10**13)
+    project_id = await market.owner_market.create_project(terms)
+    await market.certify(Verdict(champion_score=0, challenger_score=0))
+    wins = []
+    # The measured gains exceed the proven ones, and the cap reduces the second win.
+    for score, excess in ((30_000, 1), (30_000, 0), (21_000, 1), (21_000, 0)):
+        before = await market.reader.fetch_stored_project(project_id)
+        verdict = Verdict(champion_score=score - 30_000, challenger_score=score, gain_lower_bound=20_000)
+        price = compute_payout(terms, before.ledger, verdict) + excess
+        reward = compute_payout(terms, before.ledger, verdict, price=price)
+
+        sealed = await market.commit_and_offer(project_id, b"model %d" % len(wins), price=price)
+        await market.certify(verdict)
+
+        assert (await market.reader.fetch_withheld(project_id, sealed.index)).reward == reward
+        wins.append((await market.reader.fetch_stored_submission(project_id, sealed.index)).outcome is Outcome.IMPROVED)
+    assert wins == ([True] * 4 if rule is RewardRule.FIXED else [False, True, False, True])
+
+
+async def test_gain_that_is_only_measured_earns_nothing(market):
+    """A seller could inflate it with a failure that it has planted in the champion."""
+    terms = replace(make_params(), reward_rule=RewardRule.CAPPED, reward_rate=10**13)
+    project_id = await market.owner_market.create_project(terms)
+    await market.certify(Verdict(champion_score=0, challenger_score=0))
+
+    await market.win_sealed(
+        project_id, b"repair", Verdict(champion_score=-900_000, challenger_score=9_000, gain_lower_bound=200)
+    )
+
+    assert (await market.reader.fetch_stored_project(project_id)).rewards_paid == 200 * terms.reward_rate

@@ -11,7 +11,7 @@ import pytest
 from tests.kit.chain.deployment import EXECUTOR, GUARDIAN, PROPOSER, RESOLVER, build_parameters, build_record
 from tests.kit.simulated_time import simulate
 from zarathustra.chain import abi
-from zarathustra.chain.contract_releases import FIFTH, SIXTH
+from zarathustra.chain.contract_releases import FIFTH, SEVENTH, SIXTH
 from zarathustra.chain.deployments.addresses import compute_contract_address, format_address
 from zarathustra.chain.deployments.deploy import plan_deployment
 from zarathustra.chain.deployments.deploy_parameters import GUARANTEE_FIELDS, HOLDOUT_FIELDS
@@ -180,12 +180,21 @@ def test_file_with_an_unknown_market_does_not_replace_a_saved_one(tmp_path: Path
     assert saved.read_text() == dump_network(file)
 
 
-@pytest.mark.parametrize("release", [THIRD, FIFTH, SIXTH])
+@pytest.mark.parametrize("release", [THIRD, FIFTH, SIXTH, SEVENTH])
 def test_new_market_on_a_network_of_an_earlier_release_round_trips(release: Release) -> None:
     document = to_document(build_with_markets(1, first=release))
     deployment = parse_record(json.dumps(document)).deployment
-    assert document["format"] == "deployment/5"
+    assert document["format"] == "deployment/6"
     assert (deployment.release, deployment.later_markets[0].release) == (release, NEWEST)
+
+
+def test_operator_keys_need_no_new_format_and_must_have_the_known_code() -> None:
+    code_hash = keccak(abi.load_abi(abi.OPERATOR_KEYS).template.code)
+    record = replace(build_record(release=SEVENTH), operator_keys=DeployedContract(b"\x0e" * 20, code_hash))
+    assert to_document(record)["format"] == "deployment/5"
+    assert parse_record(dump_record(record)).deployment.operator_keys == b"\x0e" * 20
+    with pytest.raises(Invalid, match="OperatorKeys has unknown code"):
+        _ = replace(record, operator_keys=DeployedContract(b"\x0e" * 20, bytes(32))).deployment
 
 
 def test_each_market_has_its_own_holdout_contract() -> None:
@@ -203,7 +212,7 @@ def test_file_with_an_altered_period_is_a_wrong_deployment(name: str) -> None:
         _ = parse_record(json.dumps(document)).deployment
 
 
-@pytest.mark.parametrize("name", [abi.HOLDOUT, abi.PROJECT_DESK, abi.HOLDOUT_DESK])
+@pytest.mark.parametrize("name", [abi.HOLDOUT, abi.PROJECT_DESK, abi.HOLDOUT_DESK, abi.OFFER_DESK])
 def test_file_with_a_contract_removed_is_a_wrong_deployment(name: str) -> None:
     document = to_document(build_record())
     del document["contracts"][name]
@@ -248,7 +257,7 @@ def test_duplicate_key_is_rejected() -> None:
 def test_timelock_is_deployed_first_and_is_the_admin() -> None:
     plan = plan_deployment(ACCOUNT, 7, build_parameters())
     assert plan.steps[0].contract == abi.TIMELOCK
-    assert [step.nonce for step in plan.steps] == list(range(7, 16))
+    assert [step.nonce for step in plan.steps] == list(range(7, 17))
     assert [step.address for step in plan.steps] == [
         compute_contract_address(ACCOUNT, step.nonce) for step in plan.steps
     ]

@@ -1,0 +1,38 @@
+"""Compares the valid lists of recipients with a replay of every block before an offer."""
+
+from hypothesis import given
+from hypothesis import strategies as st
+
+from tests.kit.chain.tasks import build_operators
+from tests.kit.derived import derive_bytes
+from zarathustra.core.sealing import RECIPIENT_BLOCKS, PublishedKey, Recipients, Roster, Tenure
+
+OPERATORS = build_operators(1, 1, 1, 1)
+STEP = RECIPIENT_BLOCKS // 2
+# Only blocks beside a multiple of STEP occur, so that a short replay covers every boundary.
+ALL_BLOCKS = [multiple * STEP + offset for multiple in range(5) for offset in (1, 2, 3)]
+BLOCKS = st.sampled_from(ALL_BLOCKS)
+KEYS = st.sampled_from([bytes(32), *(derive_bytes(32, "key", number) for number in range(3))])
+PUBLISHED = st.dictionaries(st.sampled_from(list(OPERATORS.stakes)), st.builds(PublishedKey, KEYS, BLOCKS))
+
+
+@given(PUBLISHED, BLOCKS, st.none() | BLOCKS, BLOCKS)
+def test_valid_lists_are_those_that_the_chain_had(published, sealed_at, replaced_at, offered_at):
+    expected = set()
+    for block in ALL_BLOCKS:
+        is_newest = sealed_at <= block and (replaced_at is None or block < replaced_at)
+        if is_newest and offered_at - RECIPIENT_BLOCKS <= block <= offered_at:
+            entries = (published[member] for member in OPERATORS.stakes if member in published)
+            keys = tuple(entry.key for entry in entries if entry.published_at <= block and any(entry.key))
+            expected |= {Recipients(OPERATORS.version, keys)} if keys else set()
+
+    assert set(Tenure(Roster(OPERATORS, published), sealed_at, replaced_at).list_recipients(offered_at)) == expected
+
+
+def test_quorum_counts_stake_and_not_operators():
+    operators = build_operators(67, 11, 11, 11)
+    large, *small = operators.stakes
+    key = PublishedKey(derive_bytes(32, "key"), 1)
+    assert Roster(operators, {large: key}).has_quorum()
+    assert not Roster(operators, {large: key}).has_quorum(6_700)
+    assert not Roster(operators, dict.fromkeys(small, key)).has_quorum()

@@ -8,7 +8,7 @@ the stake source, `competitions` those on Holdout, and `winner_keys` those for s
 Every operator may run a keeper. They take turns, so that only one sends a transaction: the operator whose turn it is
 acts at once, the next one some blocks later, and so on. Each call is simulated first. A gate, token or stake source can
 pass the simulation and then waste the gas, so gas is capped, and the keeper backs off from a call that had no effect.
-While gas costs more than `MAX_GAS_GWEI`, it neither sends nor looks for calls.
+While gas costs more than `MAX_GAS_GWEI`, it sends nothing, and looks only for winners without a key.
 
 The keeper reads its own RPC node instead of Kafka, which splits the projects between an operator's replicas.
 """
@@ -167,6 +167,7 @@ class Keeper:
             while await finishes_before(stopping, self._ports.clock.wait_for_next()):
                 head = self._ports.clock.head
                 if await self._is_gas_too_expensive():
+                    await self._try_and_log(self._watch_winners(sweep_blocks))  # for the alert on a missing key
                     self._restart_turns(head)
                     continue
                 if last_scan is not None and await self._try_and_log(self._schedule_changed_projects(last_scan, head)):
@@ -177,7 +178,7 @@ class Keeper:
                     if await self._try_and_log(self._sweep()):
                         last_sweep = last_scan = head
                 await self._try_and_log(self._watch_competitions(head))
-                await self._try_and_log(self._watch_winners())
+                await self._try_and_log(self._watch_winners(sweep_blocks))
                 await self._try_and_log(self._send_due_calls(head))
                 if self._has_due_calls or last_scan != self._ports.clock.head:  # it may have moved meanwhile
                     self._ports.clock.request_head()
@@ -248,12 +249,12 @@ class Keeper:
                     key: due for key, due in self._due_calls.items() if key[:2] != ("release", *call.arguments)
                 }
 
-    async def _watch_winners(self) -> None:
+    async def _watch_winners(self, sweep_blocks: int) -> None:
         winners = self._ports.winners
         if winners is None:
             return
         try:
-            to_publish, to_undo = await winners.find_due()
+            to_publish, to_undo = await winners.find_due(max_age=sweep_blocks)
         finally:
             if winners.is_busy:
                 self._ports.clock.request_head()
@@ -359,8 +360,6 @@ class Keeper:
         """
         head = self._ports.clock.head
         self._rotation = None
-        if self._ports.winners is not None:
-            self._ports.winners.note_change()
         open_tasks = await self._ports.reader.fetch_open_tasks()
         self._deadlines = {task_id: self._deadlines.get(task_id, head) for task_id in open_tasks}
         self._baselines_left = MAX_BASELINES

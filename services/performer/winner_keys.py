@@ -62,7 +62,8 @@ class WinnerKeys:
         self._wins: list[KeylessWin] = []
         self._unplanned: list[KeylessWin] = []  # each read of the wins leads to at most one call for each
         self._keys: dict[tuple[ProjectId, SubmissionIndex, bytes], asyncio.Task[bytes | None]] = {}
-        self._is_outdated = False
+        self._is_outdated = True
+        self._read_at = 0
         self._log = get_logger(component="keeper")
         metrics.gauge("keyless_win_blocks", "Blocks for which the oldest win has waited for its key").set_function(
             lambda: max((ports.clock.latest - win.won_at for win in self._wins), default=0)
@@ -77,11 +78,15 @@ class WinnerKeys:
         """Have the next `find_due` read the wins again."""
         self._is_outdated = True
 
-    async def find_due(self) -> tuple[list[Place], list[Place]]:
-        """Return the wins whose keys we can publish, and those to undo. Raises Retry if no node responds."""
-        if self._is_outdated:
-            await self._refresh()
+    async def find_due(self, *, max_age: int) -> tuple[list[Place], list[Place]]:
+        """Return the wins whose keys we can publish, and those to undo. Raises Retry if no node responds.
+
+        The wins are read again after `max_age` blocks, which also repeats the calls and downloads that failed.
+        """
         head, confirmations = self._ports.clock.head, self._ports.confirmations
+        if self._is_outdated or head >= self._read_at + max_age:
+            await self._refresh()
+            self._read_at = head
         to_publish, to_undo, waiting = list[Place](), list[Place](), list[KeylessWin]()
         for win in self._unplanned:
             if win.is_undoable:
@@ -107,6 +112,7 @@ class WinnerKeys:
     async def stand_by(self) -> None:
         """Forget all wins and keys, because another replica takes over."""
         loading, self._keys, self._wins, self._unplanned = list(self._keys.values()), {}, [], []
+        self._is_outdated = True
         await cancel_all(loading)
 
     async def _refresh(self) -> None:

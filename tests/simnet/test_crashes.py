@@ -1,7 +1,7 @@
 """Tests that killing any service between any two records changes neither the record ids nor the chain.
 
-There are 225 crash points. The gate tests a fixed sample of up to two per kind and role, and the nightly run all of
-them. The JUnit report records the number tested.
+A plain model has 225 crash points. The gate tests a fixed sample of up to two per kind and role, and the nightly run
+all of them. The JUnit report records the number tested.
 """
 
 from collections.abc import Callable, Mapping
@@ -63,6 +63,20 @@ def test_killing_a_service_between_records_produces_the_same_records(
         outcome, _ = run(undisturbed.stage, point)
         expected = undisturbed.outcome
         assert outcome == expected, point
+
+
+@sizes("is_all", False, True)
+def test_sealed_winner_is_paid_wherever_a_performer_or_its_keeper_is_killed(
+    undisturbed: Undisturbed, is_all: bool
+) -> None:
+    expected, passed = run(undisturbed.stage, is_sealed=True)
+    assert expected.credits == undisturbed.outcome.credits
+    points = [point for number in (1, 2, 3) for point in list_points(passed, f"performer-{number}")]
+    assert Moment.BROADCAST in {point.moment for point in points}  # `publishKey`
+
+    for point in points if is_all else choose_points(points, 1):
+        outcome, _ = run(undisturbed.stage, point, is_sealed=True)
+        assert (outcome.submission, outcome.credits) == (expected.submission, expected.credits), point
 
 
 @for_each_service

@@ -27,8 +27,8 @@ from zarathustra.signing.keystore import KeystoreCost, save_ecdsa_keystore
 
 pytest_plugins = ["tests.kit.chain.anvil_fixture"]
 
-WITH_KEYS = ("registration", "stake", "restaking", "sealed set", "gas", "slashes", "votes")
-ON_CHAIN = (*WITH_KEYS, "markets", "clock", "backlog")
+WITH_KEYS = ("registration", "stake", "restaking", "sealed set", "operator key", "gas", "slashes", "votes")
+ON_CHAIN = (*WITH_KEYS, "markets", "clock", "winners", "backlog")
 
 
 class FailingNode(Rpc):

@@ -110,6 +110,7 @@ def test_operator_commands_work_from_key_generation_to_stake_withdrawal(shell: S
     assert shell.run("fund", "keys", "0.5 ETH")["funded"] == [drawn["signing"], drawn["keeper"]]
     registered = shell.run("register", "keys", "--stake", "2 ETH")
     assert registered["registered"] == drawn["signing"]
+    assert shell.run("publish-key", "keys")["is_new"] is False
     assert shell.run("status", "keys")["sealed_stake"] is None
     shell.run("top-up", "keys", "1 ETH")
     status = shell.run("status", drawn["signing"])
@@ -119,6 +120,7 @@ def test_operator_commands_work_from_key_generation_to_stake_withdrawal(shell: S
     rotated = shell.run("rotate", "keys")
     assert shell.run("status", "keys")["record"]["signing_key"] == rotated["next signing key"].lower()
     Path("keys/signing-next.json").replace("keys/signing.json")
+    assert shell.run("publish-key", "keys")["is_new"] is False
 
     shell.run("deregister", "keys")
     shell.run("withdraw-stake", "keys")  # no delay, because the operator was never in a sealed set
@@ -232,6 +234,30 @@ def test_doctor_reports_only_the_missing_services_of_a_sealed_operator(
     assert "the signing account can pay for 0 of" in findings["gas"]["message"]
     assert "does not respond" in findings["services"]["message"]
     assert findings["sealed set"]["reason"] == "bad_key"
+
+
+def test_doctor_notices_a_missing_key_of_the_operator_and_of_a_winner(shell: Shell) -> None:
+    def diagnose(status: int) -> list[str]:
+        skipped = [f"--skip={one.name}" for one in CHECKS if one.name not in {"operator key", "winners"}]
+        return [one.get("reason", one["message"]) for one in shell.run("doctor", "keys", *skipped, status=status)]
+
+    async def win_long_ago(market: TestMarket) -> None:
+        await market.publish_operator_keys()
+        project_id = await market.owner_market.create_project(make_params())
+        await market.certify(Verdict())
+        winner = await market.win_sealed(project_id, b"weights", publishes_key=False)
+        await market.shorten_key_wait(project_id, winner.index, blocks_left=1_000)
+
+    shell.on_chain(lambda market: market.register_operators(publishes_keys=False))
+    keys = KeyFolder(Path("keys"))
+    keys.path.mkdir()
+    write_private(keys.password_file, "correct horse")
+    save_ecdsa_keystore(keys.signing_file, OPERATOR_KEYS[0].ecdsa, "correct horse", cost=KeystoreCost.DEVELOPMENT)
+    assert diagnose(FAILED) == ["not_recipient", "none is overdue"]
+    assert shell.run("publish-key", "keys")["is_new"] is True
+    assert "1 of 4 operators have one, which is too little stake" in diagnose(0)[0]
+    shell.on_chain(win_long_ago)
+    assert diagnose(TRY_LATER) == ["published; 4 of 4 operators have one", "no_key"]
 
 
 @contextmanager

@@ -11,7 +11,7 @@ from tests.kit.chain.intents import record_into
 from tests.kit.chain.projects import build_params
 from tests.kit.signing.operators import OperatorKeys
 from zarathustra.chain.abi import MODEL_SUBMISSION
-from zarathustra.chain.calls import ViewCall
+from zarathustra.chain.calls import ViewCall, fetch_head
 from zarathustra.chain.contracts import (
     CenterContract,
     GovernanceContract,
@@ -120,6 +120,24 @@ def make_params(*, pool: int = ETHER, architecture_cid: str = "bafkarchitecture"
         seed_delay=2,
         max_attempts=4,
     )
+
+
+async def shorten_key_wait(
+    rpc: Rpc, deployment: Deployment, project_id: ProjectId, index: SubmissionIndex, *, blocks_left: int = 0
+) -> None:
+    """Rewrite the block from which a win without a key can be undone. Mining KEY_BLOCKS would take many seconds."""
+    reader = MarketReader(rpc, deployment)
+    view = ViewCall(deployment.get_market(project_id), "withheldReward", (project_id, index))
+    until = (await reader.fetch_withheld(project_id, index)).until
+    old, new = (f"{block:010x}" for block in (until, (await fetch_head(rpc)).number + blocks_left))
+    (read,) = (await rpc.call("eth_createAccessList", *view.to_call().params))["accessList"]
+    for slot in read["storageKeys"]:
+        word = await rpc.call("eth_getStorageAt", read["address"], slot, "latest")
+        if word[UNTIL_DIGITS] == old and word.endswith(f"{RewardStatus.AWAITING_KEY:02x}"):
+            changed = word[: UNTIL_DIGITS.start] + new + word[UNTIL_DIGITS.stop :]
+            await rpc.call("anvil_setStorageAt", read["address"], slot, changed)
+    await rpc.call("anvil_mine", "0x1")  # reads at a block's hash do not see the change before
+    assert (await reader.fetch_withheld(project_id, index)).until == int(new, 16)
 
 
 @dataclass(frozen=True)
@@ -259,18 +277,7 @@ class TestMarket:
         return sealed
 
     async def shorten_key_wait(self, project_id: ProjectId, index: SubmissionIndex, *, blocks_left: int = 0) -> None:
-        """Rewrite the block from which a win without a key can be undone. Mining KEY_BLOCKS would take many seconds."""
-        view = ViewCall(self.deployment.get_market(project_id), "withheldReward", (project_id, index))
-        until = (await self.reader.fetch_withheld(project_id, index)).until
-        old, new = (f"{block:010x}" for block in (until, await self.tasks.fetch_block_number() + blocks_left))
-        (read,) = (await self.rpc.call("eth_createAccessList", *view.to_call().params))["accessList"]
-        for slot in read["storageKeys"]:
-            word = await self.rpc.call("eth_getStorageAt", read["address"], slot, "latest")
-            if word[UNTIL_DIGITS] == old and word.endswith(f"{RewardStatus.AWAITING_KEY:02x}"):
-                changed = word[: UNTIL_DIGITS.start] + new + word[UNTIL_DIGITS.stop :]
-                await self.rpc.call("anvil_setStorageAt", read["address"], slot, changed)
-        await self.rpc.call("anvil_mine", "0x1")  # reads at a block's hash do not see the change before
-        assert (await self.reader.fetch_withheld(project_id, index)).until == int(new, 16)
+        await shorten_key_wait(self.rpc, self.deployment, project_id, index, blocks_left=blocks_left)
 
     async def open_task(self) -> Task:
         """Return the one open task, and mine up to its seed block if needed."""

@@ -62,15 +62,24 @@ def prepare_stage(stage: Stage) -> None:
     simulate(play())
 
 
-def run(stage: Stage, point: CrashPoint | None = None) -> tuple[Outcome, Mapping[tuple[str, Moment], int]]:
-    """Run the scenario. Returns its outcome and the number of crash points per service and moment."""
+def run(
+    stage: Stage, point: CrashPoint | None = None, *, is_sealed: bool = False
+) -> tuple[Outcome, Mapping[tuple[str, Moment], int]]:
+    """Run the scenario. Returns its outcome and the number of crash points per service and moment.
+
+    With `is_sealed`, a keeper must publish the winner's key, so the blocks and record ids depend on the crash.
+    """
 
     async def play() -> tuple[Outcome, Mapping[tuple[str, Moment], int]]:
         async with open_simnet(stage, crash=point) as net:
             await add_artefacts(net)
             net.start()
             await net.wait_blocks(1)
-            await PublishedProject(net, PROJECT).submit(BETTER_PARAMETERS)
+            published = PublishedProject(net, PROJECT)
+            if is_sealed:
+                await published.wait_for_key(await published.offer(BETTER_PARAMETERS))
+            else:
+                await published.submit(BETTER_PARAMETERS)
             await net.wait_for_outcome(PROJECT, FIRST)
             await net.wait_blocks(BLOCKS_AFTER)
             passed = dict(net.crash_plan.passed)

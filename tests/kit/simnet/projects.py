@@ -5,8 +5,11 @@ from dataclasses import dataclass, replace
 from tests.kit.scoring.artefacts import SQUARE, evaluator, square_parameters
 from tests.kit.simnet.accounts import CONTRIBUTOR_KEYS, ETHER, OWNER_KEY
 from tests.kit.simnet.net import Simnet
+from zarathustra.chain.operator_keys import OperatorKeysReader
 from zarathustra.core.project import ProjectStatus, Submission
+from zarathustra.core.sealing import Seller
 from zarathustra.core.types import Cid, ProjectId, SubmissionIndex, Wei
+from zarathustra.formats.sealed_model import derive_model_key, hash_key, seal_model
 from zarathustra.sdk.network.client import Client
 from zarathustra.sdk.projects.definition import Artefacts, Terms
 from zarathustra.sdk.publishing.owner import publish_project
@@ -38,6 +41,15 @@ TERMS = Terms(
 
 
 @dataclass(frozen=True)
+class Offered:
+    """A sealed submission, with what only its contributor knows."""
+
+    index: SubmissionIndex
+    key: bytes
+    file: bytes
+
+
+@dataclass(frozen=True)
 class PublishedProject:
     """A project on a simnet, with methods to submit models to it."""
 
@@ -60,6 +72,31 @@ class PublishedProject:
     async def settle(self, parameters: bytes, *, by: int = 0) -> Submission:
         """Submit the weights, wait until the submission is final, and return it."""
         return await self.net.wait_for_outcome(self.project_id, await self.submit(parameters, by=by))
+
+    async def offer(self, parameters: bytes, *, by: int = 0, file: bytes | None = None) -> Offered:
+        """Seal the weights for the current recipients, commit and offer them. `file` replaces the sealed file."""
+        net, client = self.net, self.net.open_client(CONTRIBUTOR_KEYS[by])
+        seller = Seller(net.deployment.get_market(self.project_id).address, self.project_id, client.address)
+        key = derive_model_key(CONTRIBUTOR_KEYS[by].reveal(), net.deployment.chain_id, seller, parameters)
+        roster = await OperatorKeysReader(net.rpc, net.deployment).fetch_roster()
+        file = file or seal_model(parameters, key, seller, roster.recipients)
+        cid = await client.writer.add(file)
+        index = await contributor.commit(
+            client, await contributor.create_ticket(client, self.project_id, cid, salt=SALT)
+        )
+        await net.wait_quiet()
+        await client.market.offer(self.project_id, index, cid, SALT, price=Wei(0), key_hash=hash_key(key))
+        await net.wait_quiet()
+        return Offered(index, key, file)
+
+    async def wait_for_key(self, offered: Offered) -> None:
+        """Wait until a sealed model's key is on chain."""
+
+        async def has_key() -> bool:
+            offer = await self.net.market.fetch_offer(self.project_id, offered.index)
+            return offer is not None and offer.key == offered.key
+
+        await self.net.wait_until(has_key)
 
     async def reveal_again(self, index: SubmissionIndex, parameters: bytes, *, by: int = 0) -> None:
         """Reveal a submission again after a reorg dropped its reveal."""

@@ -85,7 +85,11 @@ async def run_notifier(net: Simnet, lifetime: Lifetime) -> None:
 
 
 def build_performer(
-    operator: Operator, assess: Assess | None = None, *, formats: tuple[str, ...] = OPT_IN_FORMATS
+    operator: Operator,
+    assess: Assess | None = None,
+    *,
+    formats: tuple[str, ...] = OPT_IN_FORMATS,
+    has_keeper: bool = True,
 ) -> RunService:
     """Build a performer; `assess` replaces the honest assessment."""
 
@@ -93,7 +97,7 @@ def build_performer(
         settings = PerformerSettings(
             **_operator_settings(net, operator),
             **DUTY,
-            keeper_key_file=operator.directory / "keeper.json",
+            keeper_key_file=operator.directory / "keeper.json" if has_keeper else None,
             keeper_key_password=Secret(PASSWORD),
             formats=formats,
             sweep_seconds=5 * BLOCK_S,

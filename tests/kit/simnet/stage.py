@@ -137,7 +137,7 @@ async def open_stage(directory: Path, *, operator_count: int = 3) -> AsyncIterat
     async with anvil, HttpRpc([anvil.url]) as rpc:
         async with mine_pending(rpc, mine_block):  # so that the block count does not depend on the machine's speed
             deployment = await _deploy(rpc, anvil.chain_id, operator_count)
-            await _register(rpc, deployment, operators)
+            await register(rpc, deployment, operators)
         yield Stage(anvil, deployment, operators, *await take_snapshot(rpc))
 
 
@@ -182,7 +182,10 @@ async def _deploy(rpc: Rpc, chain_id: int, operator_count: int) -> Deployment:
     return (await deploy(sender, rpc, parameters, chain_id=chain_id)).deployment
 
 
-async def _register(rpc: Rpc, deployment: Deployment, operators: Sequence[Operator]) -> None:
+async def register(
+    rpc: Rpc, deployment: Deployment, operators: Sequence[Operator], *, publishes_keys: bool = True
+) -> None:
+    """Fund and register operators, and seal a set with them."""
     client = build_client(rpc, deployment, OWNER_KEY, OperatorStore(MemoryStore()), poll_s=REAL_POLL_S)
     backend = load_backend(FAST)
     for operator in operators:
@@ -200,7 +203,8 @@ async def _register(rpc: Rpc, deployment: Deployment, operators: Sequence[Operat
             rewards_receiver=Address(operator.operator_id),
             stake=STAKE,
         )
-        await publish_operator_key(client, operator.signing)
+        if publishes_keys:
+            await publish_operator_key(client, operator.signing)
     await seal_operator_set(client)
 
 

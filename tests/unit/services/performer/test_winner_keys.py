@@ -139,6 +139,17 @@ async def test_slow_or_missing_file_delays_no_other_call(scene: Scene) -> None:
     assert sender.shown_keys == [key]
 
 
+async def test_keeper_above_its_gas_cap_still_reports_whether_a_key_is_missing(scene: Scene) -> None:
+    sender, metrics = await scene.start(NEWCOMER)
+    sender.is_above_cap, sender.gas_refusals = True, 1
+    await scene.win()
+    await scene.driver.mine(SWEEP_BLOCKS + 1)
+    assert count(metrics, "keyless_win_blocks") == SWEEP_BLOCKS
+    scene.chain.keyless_wins.clear()
+    await scene.driver.mine(SWEEP_BLOCKS)
+    assert count(metrics, "keyless_win_blocks") == 0
+
+
 @pytest.mark.parametrize("keys", [OPERATORS[0], NEWCOMER], ids=["too late to be safe", "without a copy"])
 async def test_win_without_a_key_is_undone_and_its_model_stays_secret(scene: Scene, keys: OperatorKeys) -> None:
     await scene.win(age=KEY_BLOCKS - LATE_KEY_BLOCKS)

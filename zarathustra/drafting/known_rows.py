@@ -11,7 +11,7 @@ from zarathustra.formats.preprocessing import Array, Columns
 
 MIN_SHARE: Final = 0.01  # of the rows; fewer are no finding
 MIN_LEAD: Final = 3  # over the share of rows whose inputs match by chance
-MIN_STANDARD_ERRORS: Final = 4
+MIN_STANDARD_ERRORS: Final = 3
 MAX_COLUMNS: Final = 12  # those with the most distinct values, which identify a row as well as all would
 BITS: Final = 14  # of a number that are compared, since a standardized table does not keep all
 

@@ -94,7 +94,7 @@ def plan(tmp_path_factory: pytest.TempPathFactory) -> Plan:
     work, x = tmp_path_factory.mktemp("work"), np.random.default_rng(0).uniform(-1, 1, 3_000)
     table = pd.DataFrame({"x": x, "y": x**2})
     table.head().to_csv(work / "new.csv", index=False)
-    project = load_project(create(work, table, prize="2 ETH").folder)
+    project = load_project(create(work, table, prize="2 ETH", kept=["x"]).folder)
     spec, rows = project.artefacts.spec, load(project.artefacts.data)
     trees = {"shallow": DecisionTreeRegressor(max_depth=2), "deep": DecisionTreeRegressor(max_depth=6)}
     models = {

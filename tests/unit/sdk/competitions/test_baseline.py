@@ -26,6 +26,7 @@ pytest_plugins = ["tests.kit.short_boosting"]
 ROWS = 1_000
 random = np.random.default_rng(0)
 X, NOISE = random.normal(size=ROWS), random.normal(size=ROWS)
+OWN_SPLIT = {"zarathustra_split": ["train", "test"] * (ROWS // 2)}
 USELESS = "not clearly better than a constant"
 
 
@@ -73,15 +74,18 @@ def test_own_model_that_is_no_better_than_a_constant_is_rejected(tmp_path: Path,
         target = np.where(X > 0, "churn", "stay")
         model = lightgbm.LGBMClassifier(**settings).fit(rows, (target == "churn").astype(int))
     with pytest.raises(Invalid, match=r"swap|logarithm"):
-        create(tmp_path, rows.assign(y=target), model=model, baseline="best")
+        create(tmp_path, rows.assign(y=target, **OWN_SPLIT), model=model, baseline="best", kept=["x"])
     assert not (tmp_path / "project").exists()
 
 
-def test_own_model_with_two_of_its_classes_swapped_gets_a_warning(tmp_path: Path) -> None:
+def test_own_model_with_two_of_its_classes_swapped_is_refused_unless_it_is_for_a_class(tmp_path: Path) -> None:
     rows, codes = pd.DataFrame({"x": X}), np.digitize(X, [-1, 0, 1])
     model = lightgbm.LGBMClassifier(n_estimators=20, verbose=-1, n_jobs=1).fit(rows, np.array([3, 1, 2, 0])[codes])
     rows["y"] = np.array(["a", "b", "c", "d"])[codes]
-    draft = create(tmp_path, rows, model=model, baseline="best", metric="accuracy").draft
+    options = {"model": model, "baseline": "best", "metric": "accuracy", "kept": ["x"]}
+    with pytest.raises(Invalid, match="Check your model: "):
+        create(tmp_path, rows.assign(**OWN_SPLIT), **options)
+    draft = create(tmp_path, rows, is_invited=True, **options).draft
     assert draft.warnings[0].startswith("Check your model: ")
 
 

@@ -15,6 +15,7 @@ from sklearn.preprocessing import FunctionTransformer
 from tests.kit.table_competitions import TableCompetition, create
 from zarathustra.core.errors import Invalid
 from zarathustra.datasets.sources import load_fitted_rows
+from zarathustra.drafting.findings import WeakBaseline
 from zarathustra.formats.preprocessing import (
     RawColumn,
     RawPreprocessing,
@@ -161,8 +162,9 @@ def test_owner_is_told_that_the_own_model_gets_local_times_in_utc(tmp_path: Path
     rows["at"] = rows["at"].dt.tz_localize("UTC").dt.tz_convert("Europe/London")
     hours = FunctionTransformer(lambda x: pd.DataFrame({"is_open": x["at"].dt.hour.between(9, 16)}))
     model = make_pipeline(hours, Ridge()).fit(rows[["at"]], rows["y"])
-    draft = create(tmp_path, rows, model=model, baseline="best").draft
+    marks = np.resize(["train", "test"], len(rows))
+    draft = create(tmp_path, rows.assign(zarathustra_split=marks), model=model, baseline="best").draft
     assert draft.notes["converted to UTC"] == "at (from Europe/London)"
-    assert any("tz_localize(None)" in one for one in draft.warnings)
+    assert any("tz_localize(None)" in one for one in draft.warnings if isinstance(one, WeakBaseline))
     local = rows.assign(at=rows["at"].dt.tz_localize(None))
     assert "converted to UTC" not in load_table(local, "y").notes

@@ -23,7 +23,8 @@ from zarathustra.store.unixfs import compute_cid
 
 def split(rows: int, keys: Any = None, *, classes: Any = None, outputs: int = 1, **options: Any) -> Split:
     chosen = Options(**{"deadline": 1, "prize": "1 ETH", **options})
-    return split_rows(np.arange(rows), keys, chosen, classes=classes, most=15_000, outputs=outputs)
+    distinct = np.arange(rows, dtype=np.uint64)
+    return split_rows(np.arange(rows), keys, chosen, inputs=distinct, classes=classes, most=15_000, outputs=outputs)
 
 
 @pytest.mark.parametrize(
@@ -94,7 +95,7 @@ def test_baseline_predicts_the_leaderboard_rows_far_better_than_chance(kind: str
     pixels = (rng.integers(0, 80, (2_000, 8, 8)) + 80 * classes[:, None, None]).astype(np.uint8)
     np.savez(tmp_path / "images.npz", image=pixels, y=classes)
     data = tmp_path / "images.npz" if kind == "images" else pd.DataFrame({"a": pixels[:, 0, 0], "y": classes})
-    draft = create(tmp_path, data, prize="1 ETH", metric="accuracy", has_classes=True, is_fixed=True).draft
+    draft = create(tmp_path, data, prize="1 ETH", metric="accuracy", has_classes=True, is_fixed=True, kept=["a"]).draft
     files = draft.artefacts
     predictions = predict_rows(files.spec, files.parameters, files.leaderboard, rows=200)
     public = build_public_split(files.spec, draft.leaderboard_labels, 200)

@@ -52,7 +52,7 @@ def test_similar_values_stay_different_by_every_route(tmp_path: Path) -> None:
 @pytest.mark.parametrize("is_fixed", [False, True])
 def test_classes_that_differ_in_case_are_not_merged(tmp_path: Path, is_fixed: bool) -> None:
     rows = pd.DataFrame({"x": KINDS + X / 100, "y": np.array(["Polish", "other", "polish"])[KINDS]})
-    competition = create(tmp_path, rows, is_fixed=is_fixed)
+    competition = create(tmp_path, rows, is_fixed=is_fixed, kept=["x"])
     assert competition.draft.notes["kept apart, although only case differs"] == "'Polish' and 'polish' in y"
     assert competition.predictor.predict(rows).values.tolist() == rows["y"].tolist()
     assert competition.run_onnx(rows)[0].tolist() == rows["y"].tolist()
@@ -75,16 +75,17 @@ def test_merged_spellings_and_rounded_numbers_are_named() -> None:
     assert features.notes["rounded to float32"].startswith("count (")
 
 
-def test_target_that_loses_digits_is_reported_or_rejected(tmp_path: Path) -> None:
-    rows = pd.DataFrame({"x": X, "y": X})
-    assert "Subtract an offset such as 99999" in create(tmp_path / "1", rows.assign(y=X + 1e6)).draft.warnings[0]
-    with pytest.raises(Invalid, match="rounds the target 'y'"):
-        create(tmp_path / "2", rows.assign(y=X + 1e9))
+def test_target_that_loses_digits_is_rejected_unless_a_class_loses_few(tmp_path: Path) -> None:
+    rows = pd.DataFrame({"x": X, "y": X + 1e6})
+    assert "Subtract an offset such as 99999" in create(tmp_path / "1", rows, is_invited=True).draft.warnings[0]
+    for table, is_class in ((rows, False), (rows.assign(y=X + 1e9), True)):
+        with pytest.raises(Invalid, match="rounds the target 'y'"):
+            create(tmp_path / "2", table, is_invited=is_class)
 
 
 def test_category_that_pandas_reads_as_missing_is_reported(tmp_path: Path) -> None:
     build_rows(["Brick", "None", "Stone"]).to_csv(path := tmp_path / "rows.csv", index=False)
-    predictor = create(tmp_path, path).predictor
+    predictor = create(tmp_path, path, kept=["x", "kind"]).predictor
     with pytest.warns(UserWarning, match="keep_default_na=False"):
         assert predictor.predict(pd.read_csv(path)).unseen == {"kind": (KINDS == 1).sum()}
     as_advised = predictor.predict(pd.read_csv(path, keep_default_na=False, na_values=[""]))

@@ -35,7 +35,7 @@ async def test_checking_a_competition_parses_each_file_once(tmp_path: Path, monk
 
     for module in (architecture, open_architecture, evaluators, holdout, preprocessing, metadata):
         monkeypatch.setattr(module, "parse_object", count_caller)
-    report = await run_checks(load_project(tmp_path / "churn"), None)
+    report = await run_checks(load_project(tmp_path / "churn"), None, force=True)  # the baseline is a constant
     assert "accepted" in str(report)
     parsers = ("parse_open_architecture", "parse_evaluator", "parse_preprocessing", "parse_metadata")
     assert dict(calls) == dict.fromkeys((*parsers, "is_open_architecture", "find_holdout"), 1)

@@ -7,7 +7,8 @@ import { computeCid, validateModelFile, validateParameters, validateStateDict } 
 import { choosePayee, preparePayee } from "./payee.js";
 import { prepareValue, send } from "./payments.js";
 import { isRegistered, leaveUnencrypted, registerForFree } from "./relayer.js";
-import { createSealedEntry, fetchRecipients, isSealedTicket, sealAgain } from "./sealing.js";
+import { sealModel } from "./sealed_file.js";
+import { createSealedEntry, fetchRecipients, isSealedTicket } from "./sealing.js";
 import { EVALUATING, FINAL, fetchSubmission, finishSubmission } from "./submissions.js";
 import { createEntry, downloadEntry, findEntry, forgetEntry } from "./tickets.js";
 import { fetchJson } from "./requests.js";
@@ -39,7 +40,7 @@ export async function enter(session, options) {
     index = await commit(session, project, entry, options);
   }
   const isPlainOfSealed = isSealedTicket(entry.ticket) && cid === entry.ticket.model_cid;
-  const file = entry.content ?? (isPlainOfSealed ? sealAgain(content, entry.ticket) : content);
+  const file = entry.content ?? (isPlainOfSealed ? sealModel(content, entry.ticket) : content);
   return finishSubmission(session, { ...options, index }, { ticket: entry.ticket, content: file });
 }
 
@@ -54,7 +55,7 @@ async function seal(wallet, project, model, drawn, options) {
   const recipients = await fetchRecipients(project);
   const { operator_set: set, recipients: keys, price: earlierPrice } = drawn?.ticket ?? {};
   const isCurrent = set === recipients.operator_set && String(keys) === String(recipients.recipients);
-  if (isCurrent && earlierPrice === String(price)) return { ...drawn, content: sealAgain(model.content, drawn.ticket) };
+  if (isCurrent && earlierPrice === String(price)) return { ...drawn, content: sealModel(model.content, drawn.ticket) };
   if (drawn) forgetEntry(drawn);
   return createSealedEntry(wallet, project, model, { recipients, price });
 }

@@ -3,7 +3,8 @@ import { sleep } from "./chain.js";
 import { hasCheck, sendInTime } from "./competitions.js";
 import { computeCid } from "./parameters.js";
 import { parseRecipient, prepareValue, send } from "./payments.js";
-import { hashKey, isSealedTicket, sealAgain } from "./sealing.js";
+import { hashKey, sealModel } from "./sealed_file.js";
+import { isSealedTicket } from "./sealing.js";
 import { findEntry, requireModelKey, requireTicket } from "./tickets.js";
 import { ProjectUploads, readBytes } from "./uploads.js";
 
@@ -86,7 +87,7 @@ function askForModel(dialog, cid, ticket) {
   const text = "Choose the file that you entered. The command line keeps a copy next to the ticket.";
   return dialog.askForFile("Entry file", { text, accept: ".safetensors" }, async (file) => {
     const chosen = await readBytes(file);
-    const content = isSealedTicket(ticket) && computeCid(chosen) === ticket.model_cid ? sealAgain(chosen, ticket) : chosen;
+    const content = isSealedTicket(ticket) && computeCid(chosen) === ticket.model_cid ? sealModel(chosen, ticket) : chosen;
     if (computeCid(content) !== cid) throw new Error("This is not the file that you entered.");
     return content;
   });

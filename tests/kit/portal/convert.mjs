@@ -6,7 +6,7 @@ import { selectCounting } from "../../../services/portal/wallet/counting.js";
 import * as gas from "../../../services/portal/wallet/gas.js";
 import { encodeLookup } from "../../../services/portal/wallet/lookup.js";
 import { IdIndex, readPredictions } from "../../../services/portal/wallet/predictions.js";
-import { sealAgain } from "../../../services/portal/wallet/sealing.js";
+import { sealModel } from "../../../services/portal/wallet/sealed_file.js";
 import * as secrets from "../../../services/portal/wallet/secrets.js";
 import { formatPublicScore } from "../../../services/portal/wallet/texts.js";
 
@@ -18,7 +18,7 @@ const functions = {
   unpack: async (file) => toHex(await unpack(Buffer.from(file, "hex"), 1 << 20)),
   getGasLimits: () => gas,
   encryptEntry: (key, model, salt) => toHex(secrets.encryptEntry(key, Buffer.from(model, "hex"), salt)),
-  sealAgain: (model, ticket) => toHex(sealAgain(Buffer.from(model, "hex"), ticket)),
+  sealModel: (model, ticket) => toHex(sealModel(Buffer.from(model, "hex"), ticket)),
   convert(template, sample, file) {
     const warnings = [];
     const predictions = readPredictions(Buffer.from(file, "hex"), template, new IdIndex(sample, template), (text) => warnings.push(text));

@@ -30,6 +30,7 @@ from zarathustra.chain.tokens import TokenContract
 from zarathustra.core.errors import ZarathustraError
 from zarathustra.core.outcomes import Outcome
 from zarathustra.core.project import KEY_BLOCKS, RewardRule, SubmissionStatus
+from zarathustra.core.sealing import Seller
 from zarathustra.core.types import Cid, ProjectId, SubmissionIndex, Wei
 from zarathustra.drafting.baselines.networks import build_random_parameters
 from zarathustra.formats.sealed_model import derive_operator_key, find_model_key, open_model, read_header
@@ -123,7 +124,7 @@ async def test_sealed_model_misses_below_its_price_and_becomes_public_only_when_
         file = await market.artefacts.fetch(ticket.parameters_cid, max_bytes=2 * len(MODEL))
         operator = derive_operator_key(OPERATOR_KEYS[0].ecdsa.reveal())
         assert open_model(file, find_model_key(file, operator)) == MODEL
-        assert read_header(file).seller == await market.reader.fetch_seller(PROJECT, SubmissionIndex(1))
+        assert read_header(file).seller == Seller(ticket.market, PROJECT, scene.client.address)
         with pytest.raises(ZarathustraError):
             await market.artefacts.fetch(compute_cid(MODEL), max_bytes=len(MODEL))
 

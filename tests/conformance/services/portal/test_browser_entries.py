@@ -325,7 +325,7 @@ def test_browser_seals_the_golden_files() -> None:
         ticket = {name: f"0x{vector[name]}" for name in ("market", "contributor", "key")}
         ticket |= {"project_id": vector["project_id"], "operator_set": vector["set_id"]}
         ticket["recipients"] = [f"0x{key}" for key in vector["public_keys"]]
-        assert run_script(["sealAgain", vector["model"], ticket]) == [vector["file"]]
+        assert run_script(["sealModel", vector["model"], ticket]) == [vector["file"]]
 
 
 def test_browser_unpacks_a_single_compressed_file() -> None:

@@ -12,5 +12,6 @@ abstract contract MarketStorage is ReentrancyGuardTransient {
     ///      reveal, because an attacker could copy both from the mempool and front-run it. The flag is transient
     ///      because a stored block number would reject honest reveals: clients simulate them in the latest block, which
     ///      is the block of the commit.
+    // slither-disable-next-line uninitialized-state,unused-state ModelSubmission writes it, and OfferDesk reads it.
     uint256 internal transient _committedAt;
 }

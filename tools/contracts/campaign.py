@@ -47,6 +47,7 @@ PROTOCOL_GOALS = (
         "key rotated",
         "owner changed",
     ),
+    *("offered at the head", "offered in the queue", "below the price", "key published", "win undone"),
     *("gate named", "gate opened", "paid for", "forfeited", "overtaken and worse", "prepaid task started"),
     *("slash over the limit", "slashed after leaving", "gate timed out", "minority rejected", "minority stalled"),
     *("second registration refused", "forged", "replayed", "trespass refused", "parameters changed", "paused"),

@@ -267,8 +267,8 @@ interface IModelSubmission is IDepositStop {
     /// @notice Return the id of a submission's latest task, or zero if none was opened.
     function latestTaskOf(uint256 projectId, uint32 index) external view returns (bytes32);
 
-    /// @notice Return whether the submission is pending and the champion has changed since its commit. WORSE
-    ///         and UNREVEALED then cost one fee instead of the bond, even behind a gate.
+    /// @notice Return whether the submission is pending and the champion has changed since its commit. It can
+    ///         then be forfeited, and WORSE costs one fee instead of the bond even behind a gate.
     function isOvertaken(uint256 projectId, uint32 index) external view returns (bool);
 
     /// @notice Return how many of a submission's prepaid tasks have not started.

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 pragma solidity ^0.8.30;
 
+import {OperatorKeys} from "../../src/OperatorKeys.sol";
 import {Digests} from "../../src/libraries/Digests.sol";
 import {Certificate, Evaluation, ProjectParams, TaskInfo} from "../../src/types/Types.sol";
 import {FlowTest} from "../support/FlowTest.sol";
@@ -11,6 +12,7 @@ import {FlowTest} from "../support/FlowTest.sol";
 contract WholeTransactionsGasTest is FlowTest {
     string private constant GROUP = "settlement";
     bytes32 private constant TEST_SET = keccak256("test set");
+    bytes32 private constant KEY = keccak256("key");
 
     function test_gas_of_settling_with_3_of_3_signers() public {
         measureSettle("3 of 3 operators", 3, 3);
@@ -61,6 +63,34 @@ contract WholeTransactionsGasTest is FlowTest {
         vm.roll(vm.getBlockNumber() + 51);
         submissions.advance(1, 1);
         note("advance, which ends a silent submission");
+    }
+
+    function test_gas_of_sealed_calls() public {
+        open(3, DISPUTE_BLOCKS);
+        settle("", 0, 3);
+        commit(BETTER_CID);
+        commit(BEST_CID);
+        offer(2, BEST_CID, KEY);
+        note("offer, which waits in the queue");
+        offer(1, BETTER_CID, KEY);
+        note("offer, which opens the task");
+        settle("", 1, 3);
+        submissions.advance(1, 1);
+        note("advance, which opens an offer's task");
+        submissions.publishKey(1, 1, KEY);
+        note("publishKey");
+        settle("IMPROVED later and sealed, 3 of 3 operators", 2, 3);
+        vm.roll(vm.getBlockNumber() + submissions.KEY_BLOCKS());
+        submissions.undoWin(1, 2);
+        note("undoWin");
+    }
+
+    function test_gas_of_publishing_an_operator_key() public {
+        OperatorKeys keys = new OperatorKeys();
+        address signer = vm.addr(1);
+        bytes32 digest = Digests.operatorKeyDigest(separatorOn(block.chainid, address(keys)), signer, KEY);
+        keys.publish(signer, KEY, signEcdsa(1, digest));
+        note("OperatorKeys.publish");
     }
 
     function test_gas_of_competition_calls() public {

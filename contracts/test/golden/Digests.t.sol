@@ -100,6 +100,27 @@ contract DigestsGoldenTest is Golden {
         }
     }
 
+    function test_offer_digest_matches_the_golden_vectors() public view {
+        for (uint256 i = 0; i < countOf("offer"); ++i) {
+            bytes32 digest = Digests.offerDigest(
+                separatorAt("offer", i),
+                word("offer", i, "commitment"),
+                uint96(number("offer", i, "price")),
+                word("offer", i, "keyHash")
+            );
+            assertEq(digest, word("offer", i, "digest"));
+        }
+    }
+
+    function test_operator_key_digest_matches_the_golden_vectors() public view {
+        for (uint256 i = 0; i < countOf("operatorKey"); ++i) {
+            bytes32 digest = Digests.operatorKeyDigest(
+                separatorAt("operatorKey", i), account("operatorKey", i, "signer"), word("operatorKey", i, "key")
+            );
+            assertEq(digest, word("operatorKey", i, "digest"));
+        }
+    }
+
     function test_claim_digest_matches_the_golden_vectors() public view {
         for (uint256 i = 0; i < countOf("claim"); ++i) {
             bytes32 digest = Digests.claimDigest(

@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 pragma solidity ^0.8.30;
 
+import {SafeCast} from "@openzeppelin/contracts/utils/math/SafeCast.sol";
+
 import {IAttestationCenter} from "../../src/interfaces/IAttestationCenter.sol";
 import {IModelSubmission} from "../../src/interfaces/IModelSubmission.sol";
 import {Digests} from "../../src/libraries/Digests.sol";
@@ -19,7 +21,7 @@ abstract contract ContributorActions is OwnerActions {
         commitTo(chance(seed, 4, 8) ? anyProject(seed) : openProject(seed), seed);
     }
 
-    /// @dev Most contributors also try to reveal at once.
+    /// @dev Most contributors also try to offer or reveal at once.
     function commitTo(uint256 id, uint256 seed) internal {
         Book storage book = books[id];
         address account = accounts[draw(seed, 1, FIRST_CONTRIBUTOR, FIRST_CONTRIBUTOR + 4)];
@@ -36,6 +38,7 @@ abstract contract ContributorActions is OwnerActions {
         paidIn[book.token] += book.bond;
         mark("committed");
         if (chance(seed, 2, 5)) return;
+        if (chance(seed, 6, 3)) return offer(id, index, account, seed);
         if (!chance(seed, 3, 5)) wait(1);
         reveal(id, index, account);
     }
@@ -70,6 +73,14 @@ abstract contract ContributorActions is OwnerActions {
         }
     }
 
+    /// @dev Try to offer some submissions of a project, at any place in its queue.
+    function actOffer(uint256 seed) external counted("offer") {
+        uint256 id = anyProject(seed);
+        for (uint32 index = books[id].head; index < books[id].count; ++index) {
+            if (index != 0 && !chance(seed, index, 4)) offer(id, index, submissionAt(id, index).contributor, seed);
+        }
+    }
+
     /// @dev Try to forfeit an overtaken head, if there is one. Only its contributor may succeed.
     function actForfeit(uint256 seed) external counted("forfeit") {
         uint256 id = anyProject(seed);
@@ -97,13 +108,15 @@ abstract contract ContributorActions is OwnerActions {
     }
 
     function actDispute(uint256 seed) external counted("dispute") {
-        (uint256 id, uint32 index) = anyHeld(seed, RewardStatus.WITHHELD);
+        RewardStatus status = chance(seed, 2, 6) ? RewardStatus.AWAITING_KEY : RewardStatus.WITHHELD;
+        (uint256 id, uint32 index) = anyHeld(seed, status);
         if (id == 0) return;
         Held storage held = helds[id][index];
         address account = chance(seed, 1, 3) ? contributor : informer; // perhaps of its own reward
         bytes memory call = abi.encodeCall(IAttestationCenter.dispute, (held.taskId));
         (bool succeeded,) = attempt(account, address(center), DISPUTE_BOND, call);
-        if (succeeded != vm.getBlockNumber() < held.until) blame(5, "disputing a reward");
+        bool isDue = status == RewardStatus.WITHHELD && vm.getBlockNumber() < held.until;
+        if (succeeded != isDue) blame(5, "disputing a reward");
         if (!succeeded) return;
         paidIn[COIN] += DISPUTE_BOND;
         held.status = RewardStatus.DISPUTED;
@@ -137,7 +150,8 @@ abstract contract ContributorActions is OwnerActions {
         bool isNext = index == book.head && !(isSameCall && committedAt == vm.getBlockNumber());
         bool canPay = book.pool >= book.maxReward && book.budget >= book.fee;
         bool hasData = gatedUntil[id] == 0 || gatekeeper.isOpen(id);
-        bool isDue = isNext && canPay && hasData && book.status != ProjectStatus.SUSPENDED && center.canOpen();
+        bool isLive = book.status != ProjectStatus.SUSPENDED && !sales[id][book.champion].isSecret;
+        bool isDue = isNext && canPay && hasData && isLive && center.canOpen();
         bool isAuthor = account == author;
         bytes memory call = isAuthor ? revealForCall(id, index) : revealCall(id, index);
         (bool succeeded,) = attempt(isAuthor ? stranger : account, address(submissions), 0, call);
@@ -146,6 +160,36 @@ abstract contract ContributorActions is OwnerActions {
         mark("revealed");
         sync(id);
         if (!isRunning(id)) blame(8, "a model that became public for nothing");
+    }
+
+    /// @dev Invariant 8: neither a pause nor a lack of funds or operators blocks an offer.
+    function offer(uint256 id, uint32 index, address account, uint256 seed) private {
+        uint256 price = chance(seed, 7, 2) ? 0 : draw(seed, 8, 1, books[id].maxReward + 1);
+        bool isDue = gatedUntil[id] == 0 && submissionAt(id, index).status == SubmissionStatus.COMMITTED;
+        bool isAuthor = account == author;
+        bytes memory call = offerCall(id, index, SafeCast.toUint96(price), isAuthor);
+        (bool succeeded,) = attempt(isAuthor ? stranger : account, address(submissions), 0, call);
+        if (succeeded != isDue) blame(8, "offering a submission");
+        if (!succeeded) return;
+        sales[id][index] = Sale(price, true);
+        mark(index == books[id].head ? "offered at the head" : "offered in the queue");
+        sync(id);
+    }
+
+    /// @dev Encode an `offer` call, or an `offerFor` call with the author's signature.
+    function offerCall(uint256 id, uint32 index, uint96 price, bool isAuthor) private view returns (bytes memory) {
+        uint256 salt = salts[id][index];
+        bytes32 keyHash = sha256(abi.encode(keyOf(id, index)));
+        if (!isAuthor) {
+            return abi.encodeCall(IModelSubmission.offer, (id, index, cidOf(salt), bytes32(salt), price, keyHash));
+        }
+        bytes memory consent = signOffer(commitmentBy(author, id, salt), price, keyHash);
+        return
+            abi.encodeCall(IModelSubmission.offerFor, (id, index, cidOf(salt), bytes32(salt), price, keyHash, consent));
+    }
+
+    function signOffer(bytes32 commitment, uint96 price, bytes32 keyHash) private view returns (bytes memory) {
+        return signEcdsa(AUTHOR_KEY, Digests.offerDigest(separatorOf(address(submissions)), commitment, price, keyHash));
     }
 
     function commitForCall(uint256 id, address payer, uint256 salt) private view returns (bytes memory) {

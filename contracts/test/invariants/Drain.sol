@@ -16,6 +16,7 @@ abstract contract Drain is OrderChecks {
         token.setMood(MoodyToken.Mood.HONEST, 0);
         if (vm.getBlockNumber() % 2 == 0) drainStakes();
         for (uint256 id = 1; id <= projectTotal(); ++id) {
+            undoSecretWins(id);
             emptyQueue(id);
         }
         for (uint256 id = 1; id <= projectTotal(); ++id) {
@@ -36,6 +37,15 @@ abstract contract Drain is OrderChecks {
         drainStakes();
         payAll();
         checkDrained();
+    }
+
+    function undoSecretWins(uint256 id) private {
+        for (uint32 index = 1; index < books[id].head; ++index) {
+            if (helds[id][index].status != RewardStatus.AWAITING_KEY) continue;
+            waitUntil(helds[id][index].until);
+            pauseAgain();
+            undoWin(id, index);
+        }
     }
 
     function emptyQueue(uint256 id) private {

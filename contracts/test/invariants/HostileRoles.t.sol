@@ -44,8 +44,15 @@ contract HostileCampaign is Campaign {
     }
 
     function actHonest(uint256 seed) external {
-        function(uint256) external[6] memory actions =
-            [this.actCommit, this.actCommit, this.actReveal, this.actApprove, this.actForfeit, this.actExpire];
+        function(uint256) external[7] memory actions = [
+            this.actCommit,
+            this.actCommit,
+            this.actReveal,
+            this.actApprove,
+            this.actPublishKey,
+            this.actForfeit,
+            this.actExpire
+        ];
         actions[draw(seed, 40, 0, actions.length - 1)](seed);
         this.actAdvance(seed);
         this.actFixSeed(seed);

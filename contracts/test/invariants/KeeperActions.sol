@@ -49,6 +49,29 @@ abstract contract KeeperActions is CertificateActions {
         release(id, index);
     }
 
+    /// @dev Try to publish a winner's key, or sometimes a wrong one, or to get its reward without the key.
+    function actPublishKey(uint256 seed) external counted("publish key") {
+        (uint256 id, uint32 index) = anyHeld(seed, RewardStatus.AWAITING_KEY);
+        if (id == 0) return;
+        if (chance(seed, 1, 8)) return release(id, index);
+        bool isRight = !chance(seed, 2, 8);
+        bytes memory call = abi.encodeCall(IModelSubmission.publishKey, (id, index, keyOf(id, isRight ? index : 0)));
+        (bool succeeded,) = attempt(stranger, address(submissions), 0, call);
+        bool isDue = isRight && !sales[id][helds[id][index].previousChampion].isSecret;
+        if (succeeded != isDue) blame(8, "publishing a key");
+        if (!succeeded) return;
+        sales[id][index].isSecret = false;
+        noteDisputePeriod(id, index);
+        mark("key published");
+    }
+
+    function actUndoWin(uint256 seed) external counted("undo win") {
+        (uint256 id, uint32 index) = anyHeld(seed, RewardStatus.AWAITING_KEY);
+        if (id == 0) return;
+        if (chance(seed, 1, 2)) waitUntil(helds[id][index].until);
+        undoWin(id, index);
+    }
+
     /// @dev Claim fees, usually for a single settlement, so that invariant 10 can check each task's fee separately.
     function actClaim(uint256 seed) external counted("claim") {
         uint256 index = draw(seed, 1, 0, SEATS - 1);
@@ -100,13 +123,24 @@ abstract contract KeeperActions is CertificateActions {
     }
 
     function release(uint256 id, uint32 index) internal {
-        bool isRipe = helds[id][index].status != RewardStatus.NONE && vm.getBlockNumber() >= helds[id][index].until;
+        bool isPayable = helds[id][index].status != RewardStatus.NONE && !sales[id][index].isSecret;
+        bool isRipe = isPayable && vm.getBlockNumber() >= helds[id][index].until;
         (bool succeeded,) =
             attempt(stranger, address(submissions), 0, abi.encodeCall(IModelSubmission.release, (id, index)));
         if (succeeded != isRipe) blame(8, "releasing a reward");
         if (!succeeded) return;
         if (helds[id][index].status == RewardStatus.DISPUTED) mark("dispute without a ruling");
         noteReward(id, index);
+    }
+
+    function undoWin(uint256 id, uint32 index) internal {
+        uint32 previous = helds[id][index].previousChampion;
+        bool isOldest = helds[id][previous].status != RewardStatus.AWAITING_KEY;
+        bool isRipe = sales[id][previous].isSecret || vm.getBlockNumber() >= helds[id][index].until;
+        (bool succeeded,) =
+            attempt(stranger, address(submissions), 0, abi.encodeCall(IModelSubmission.undoWin, (id, index)));
+        if (succeeded != (isOldest && isRipe)) blame(5, "undoing a win");
+        if (succeeded) noteUndone(id, index);
     }
 
     function claim(uint256 index, uint256 upTo) internal {

@@ -108,16 +108,23 @@ abstract contract MarketBooks is StakeBooks {
         if (outcome == Outcome.EVALUATOR_FAILED) noteSuspension(id);
         address payer = payers[id][index];
         if (payer == address(0)) payer = submission.contributor;
-        bool isOvertaken = index < book.overtakenBelow;
-        if (outcome == Outcome.WORSE && isOvertaken) {
-            credit(payer, book.token, book.bond - book.fee);
-            return mark("overtaken and worse");
+        if (!costsOneFee(id, index, outcome)) return noteBond(book, payer, outcome);
+        credit(payer, book.token, book.bond - book.fee);
+        if (outcome == Outcome.UNREVEALED) credit(treasury, book.token, book.fee);
+    }
+
+    /// @dev Return whether an exception to the table in `noteBond` applies.
+    function costsOneFee(uint256 id, uint32 index, Outcome outcome) private returns (bool) {
+        if (outcome == Outcome.UNREVEALED) return true; // the project is sealed, or nobody may have the gate's data
+        if (outcome == Outcome.NOT_IMPROVED && isDeclined(id, index)) {
+            mark("below the price");
+            return true;
         }
-        if (outcome != Outcome.UNREVEALED || !(isOvertaken || gatedUntil[id] != 0)) {
-            return noteBond(book, payer, outcome);
+        if (outcome == Outcome.WORSE && index < books[id].overtakenBelow) {
+            mark("overtaken and worse");
+            return true;
         }
-        credit(payer, book.token, book.bond - book.fee); // it may be unable to win, or nobody may have the gate's data
-        credit(treasury, book.token, book.fee);
+        return gatedUntil[id] == 0 && (outcome == Outcome.WORSE || outcome == Outcome.INVALID);
     }
 
     function outcomeName(Outcome outcome) private pure returns (string memory) {
@@ -167,7 +174,7 @@ abstract contract MarketBooks is StakeBooks {
         } else if (isMiss || outcome == Outcome.UNAVAILABLE) {
             credit(account, book.token, book.bond - book.fee);
         } else {
-            credit(treasury, book.token, outcome == Outcome.UNREVEALED ? book.bond : book.bond - book.fee);
+            credit(treasury, book.token, book.bond - book.fee);
         }
     }
 
@@ -184,17 +191,24 @@ abstract contract MarketBooks is StakeBooks {
         Held storage held = helds[id][index];
         held.reward = expectedReward(book);
         held.k = k;
-        held.until = vm.getBlockNumber() + book.disputeBlocks;
+        held.until = vm.getBlockNumber() + KEY_BLOCKS;
         held.previousChampion = book.champion;
         held.previousScore = book.championScore;
         held.taskId = approval.taskId;
-        held.status = RewardStatus.WITHHELD;
+        held.status = RewardStatus.AWAITING_KEY;
         book.pool -= held.reward;
         book.rewardsPaid += held.reward;
         book.champion = index;
         book.overtakenBelow = book.count;
         book.championScore = approval.evaluation.challengerScore;
-        if (book.disputeBlocks == 0) noteReward(id, index);
+        if (!sales[id][index].isSecret) noteDisputePeriod(id, index);
+    }
+
+    function noteDisputePeriod(uint256 id, uint32 index) internal {
+        Held storage held = helds[id][index];
+        held.status = RewardStatus.WITHHELD;
+        held.until = vm.getBlockNumber() + books[id].disputeBlocks;
+        if (books[id].disputeBlocks == 0) noteReward(id, index);
     }
 
     /// @dev The reward, and the bond of a dispute that failed, become credits.
@@ -211,13 +225,31 @@ abstract contract MarketBooks is StakeBooks {
     function noteOverturned(uint256 id, uint32 index) internal {
         Book storage book = books[id];
         Held storage held = helds[id][index];
-        book.pool += held.reward;
-        book.rewardsPaid -= held.reward;
+        noteReturn(book, held);
         credit(held.disputer, COIN, DISPUTE_BOND);
-        held.status = RewardStatus.NONE;
-        held.reward = 0;
         mark("overturned");
         if (book.status == ProjectStatus.SUSPENDED || book.evaluated != held.k + 1) return noteSuspension(id);
+        noteRestoration(book, held);
+    }
+
+    function noteUndone(uint256 id, uint32 index) internal {
+        Book storage book = books[id];
+        Held storage held = helds[id][index];
+        noteReturn(book, held);
+        mark("win undone");
+        if (sales[id][held.previousChampion].isSecret) return mark("win on an undone win");
+        book.undoneBelow = book.evaluated;
+        noteRestoration(book, held);
+    }
+
+    function noteReturn(Book storage book, Held storage held) private {
+        book.pool += held.reward;
+        book.rewardsPaid -= held.reward;
+        held.status = RewardStatus.NONE;
+        held.reward = 0;
+    }
+
+    function noteRestoration(Book storage book, Held storage held) private {
         book.champion = held.previousChampion;
         book.overtakenBelow = book.count;
         book.championScore = held.previousScore;
@@ -234,9 +266,20 @@ abstract contract MarketBooks is StakeBooks {
         if (evaluation.code == Code.EVALUATOR_FAILED) return Outcome.EVALUATOR_FAILED;
         if (index == 0) return Outcome.NOT_IMPROVED;
         int256 lower = evaluation.gainLowerBound;
-        if (lower >= books[id].minGain) return Outcome.IMPROVED;
+        if (hasWon(id, index)) return isDeclined(id, index) ? Outcome.NOT_IMPROVED : Outcome.IMPROVED;
+        if (lower >= books[id].minGain) return Outcome.NOT_IMPROVED;
         int256 upper = 2 * (int256(evaluation.challengerScore) - evaluation.championScore) - lower;
         return upper < -books[id].worseTolerance ? Outcome.WORSE : Outcome.NOT_IMPROVED;
+    }
+
+    /// @dev Return whether the verdict proves a gain against a champion whose win has not been undone.
+    function hasWon(uint256 id, uint32 index) private view returns (bool) {
+        Book storage book = books[id];
+        return approval.evaluation.gainLowerBound >= book.minGain && submissionAt(id, index).k >= book.undoneBelow;
+    }
+
+    function isDeclined(uint256 id, uint32 index) private view returns (bool) {
+        return hasWon(id, index) && books[id].isLinear && expectedReward(books[id]) < sales[id][index].price;
     }
 
     function expectedReward(Book storage book) private view returns (uint256 reward) {

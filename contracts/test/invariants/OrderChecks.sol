@@ -24,7 +24,7 @@ abstract contract OrderChecks is MoneyChecks {
         }
     }
 
-    /// @dev Invariant 3: only certificates and rulings change the champion.
+    /// @dev Invariant 3: only certificates, rulings and missing keys change the champion.
     function checkChampions() public view {
         requireUnbroken(3);
         for (uint256 id = 1; id <= projectTotal(); ++id) {

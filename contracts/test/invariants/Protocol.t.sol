@@ -39,7 +39,7 @@ contract ProtocolTest is Test {
 
     /// @dev Tells forge which actions to call. Those that finalize submissions have more weight.
     function targetSelectors() public view returns (FuzzSelector[] memory targets) {
-        bytes4[60] memory actions = [
+        bytes4[64] memory actions = [
             campaign.actCreate.selector,
             campaign.actTopUp.selector,
             campaign.actClose.selector,
@@ -57,6 +57,10 @@ contract ProtocolTest is Test {
             campaign.actReveal.selector,
             campaign.actDispute.selector,
             campaign.actDispute.selector,
+            campaign.actOffer.selector,
+            campaign.actPublishKey.selector,
+            campaign.actPublishKey.selector,
+            campaign.actUndoWin.selector,
             campaign.actForfeit.selector,
             campaign.actExtend.selector,
             campaign.actRegister.selector,

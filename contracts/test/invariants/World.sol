@@ -17,6 +17,7 @@ abstract contract World is FlowTest {
     uint256 internal constant SEATS = 10; // the most operators that can ever register
     uint256 internal constant FIRST_SEATS = 6; // operators registered at the start
     uint256 internal constant MAX_PROJECTS = 6; // limits what a check reads
+    uint256 internal constant KEY_BLOCKS = 3_600;
     uint256 internal constant BPS = 10_000;
     uint96 internal constant TOKEN_MIN_FEE = 1_003;
     uint256 internal constant TIMELOCK_DELAY = 60; // seconds: five blocks
@@ -49,6 +50,13 @@ abstract contract World is FlowTest {
         uint32 count;
         uint32 champion;
         uint32 evaluated;
+        uint32 undoneBelow; // the number of tasks when a win was last undone
+    }
+
+    /// A sealed model. It is secret from its offer until its key is published.
+    struct Sale {
+        uint256 price;
+        bool isSecret;
     }
 
     /// The fees that are held for a submission's further tasks.
@@ -141,6 +149,7 @@ abstract contract World is FlowTest {
     mapping(uint256 projectId => Book) internal books;
     mapping(uint256 projectId => mapping(uint32 index => Outcome)) internal finals;
     mapping(uint256 projectId => mapping(uint32 index => Held)) internal helds;
+    mapping(uint256 projectId => mapping(uint32 index => Sale)) internal sales;
     mapping(uint256 projectId => mapping(uint32 index => Prepaid)) internal prepaids;
     mapping(uint256 projectId => mapping(uint32 index => uint256)) internal salts;
     mapping(address account => mapping(address money => uint256)) internal credits;
@@ -271,6 +280,10 @@ abstract contract World is FlowTest {
 
     function submissionAt(uint256 id, uint32 index) internal view returns (Submission memory) {
         return submissions.getSubmission(id, index);
+    }
+
+    function keyOf(uint256 id, uint32 index) internal pure returns (bytes32) {
+        return keccak256(abi.encode(id, index));
     }
 
     function projectTotal() internal view returns (uint256) {

@@ -4,6 +4,7 @@ pragma solidity ^0.8.30;
 import {Holdout} from "../../src/Holdout.sol";
 import {HoldoutDesk} from "../../src/HoldoutDesk.sol";
 import {ModelSubmission} from "../../src/ModelSubmission.sol";
+import {OfferDesk} from "../../src/OfferDesk.sol";
 import {ProjectDesk} from "../../src/ProjectDesk.sol";
 import {IModelSubmission} from "../../src/interfaces/IModelSubmission.sol";
 import {Digests} from "../../src/libraries/Digests.sol";
@@ -43,7 +44,7 @@ abstract contract FlowTest is AttestationFixture {
     function deployAll(bool isRegistrationOpen) internal {
         deployGround();
         holdoutDesk = new HoldoutDesk();
-        address expected = vm.computeCreateAddress(address(this), vm.getNonce(address(this)) + 6);
+        address expected = vm.computeCreateAddress(address(this), vm.getNonce(address(this)) + 7);
         wire(expected, COIN, isRegistrationOpen);
         holdout = new Holdout(
             IModelSubmission(expected),
@@ -56,6 +57,7 @@ abstract contract FlowTest is AttestationFixture {
             holdoutDesk
         );
         ProjectDesk desk = new ProjectDesk(administration, center, treasury, address(holdout));
+        OfferDesk offerDesk = new OfferDesk(administration, center, treasury, address(holdout));
         submissions = new ModelSubmission(
             administration,
             governance,
@@ -64,6 +66,7 @@ abstract contract FlowTest is AttestationFixture {
             treasury,
             holdout,
             desk,
+            offerDesk,
             defaultLimits(),
             initialTokens
         );
@@ -138,6 +141,12 @@ abstract contract FlowTest is AttestationFixture {
         index = commit(cid);
         vm.roll(vm.getBlockNumber() + 1);
         reveal(index, cid);
+    }
+
+    function offer(uint32 index, string memory cid, bytes32 key) internal {
+        bytes32 keyHash = sha256(abi.encode(key));
+        vm.prank(contributor);
+        submissions.offer(1, index, cid, SALT, REWARD / 2, keyHash);
     }
 
     function taskIdOf(uint32 index, uint8 opening) internal view returns (bytes32) {

@@ -7,6 +7,7 @@ import {Administration} from "../../src/Administration.sol";
 import {Holdout} from "../../src/Holdout.sol";
 import {HoldoutDesk} from "../../src/HoldoutDesk.sol";
 import {ModelSubmission} from "../../src/ModelSubmission.sol";
+import {OfferDesk} from "../../src/OfferDesk.sol";
 import {ProjectDesk} from "../../src/ProjectDesk.sol";
 import {IAttestationCenter} from "../../src/interfaces/IAttestationCenter.sol";
 import {IAvsGovernance} from "../../src/interfaces/IAvsGovernance.sol";
@@ -30,6 +31,7 @@ import {
 import {FakeAttestationCenter, FakeGovernance} from "./FakeAttestationCenter.sol";
 import {PlainToken} from "./FakeTokens.sol";
 import {defaultRules} from "./NetworkRules.sol";
+import {OpenGate} from "./OpenGate.sol";
 import {Test} from "./Test.sol";
 
 /// @dev The market with test accounts and a fake AttestationCenter. Amounts are chosen not to divide evenly.
@@ -53,6 +55,7 @@ abstract contract MarketTest is Test {
     uint40 internal constant START = 1_000; // the block in which each test starts
     uint16 internal constant REVEAL_BLOCKS = 20;
     uint256 internal constant UNHURRIED_BLOCKS = 10; // the grace period before a reveal period can start
+    uint256 internal constant MIN_TURN_BLOCKS = 10; // the shortest reveal period in a sealed project
     uint24 internal constant DISPUTE_BLOCKS = 200;
     uint40 internal constant OPEN_UNTIL = 10_000;
     uint96 internal constant POOL = 400_000;
@@ -76,11 +79,15 @@ abstract contract MarketTest is Test {
     string internal constant METADATA = "bafymetadata";
     string internal constant BETTER = "bafybetter";
     bytes32 internal constant SALT = "salt";
+    bytes32 internal constant KEY = "key";
+    bytes32 internal constant KEY_HASH = 0x7ab8cec04a4caa80981c6408548800d785842a203f998274a4b44cc3aa2015db; // of KEY
+    uint256 internal constant KEY_BLOCKS = 3_600;
 
     Administration internal administration;
     ModelSubmission internal market;
     Holdout internal holdout;
     ProjectDesk internal desk;
+    OfferDesk internal offerDesk;
     IModelSubmission.InitialToken[] internal initialTokens; // of the markets that are deployed next
     FakeAttestationCenter internal center;
     PlainToken internal token;
@@ -142,7 +149,16 @@ abstract contract MarketTest is Test {
         IAvsGovernance governance = wireMarket(unbonding);
         IAttestationCenter wired = IAttestationCenter(address(center));
         return new ModelSubmission(
-            administration, governance, wired, address(center), treasury, holdout, desk, limits, initialTokens
+            administration,
+            governance,
+            wired,
+            address(center),
+            treasury,
+            holdout,
+            desk,
+            offerDesk,
+            limits,
+            initialTokens
         );
     }
 
@@ -156,14 +172,15 @@ abstract contract MarketTest is Test {
         return IAvsGovernance(address(governance));
     }
 
-    /// @dev Replace `holdout` and `desk` with those for the contract that this one deploys next. Return its address.
+    /// @dev Replace `holdout` and the desks with those for the contract that this one deploys next. Return its address.
     function deployHoldout(Administration administration_, address treasury_) internal returns (IModelSubmission next) {
         HoldoutDesk holdoutDesk = new HoldoutDesk();
-        next = IModelSubmission(vm.computeCreateAddress(address(this), vm.getNonce(address(this)) + 2));
+        next = IModelSubmission(vm.computeCreateAddress(address(this), vm.getNonce(address(this)) + 3));
         holdout = new Holdout(
             next, administration_, treasury_, RELEASE_DELAY, CLAIM_TIME, TURN_TIME, defaultRules(), holdoutDesk
         );
         desk = new ProjectDesk(administration, IAttestationCenter(address(center)), treasury, address(holdout));
+        offerDesk = new OfferDesk(administration, IAttestationCenter(address(center)), treasury, address(holdout));
     }
 
     /// @dev Give an account enough ETH and tokens for any test, and approve the tokens.
@@ -228,6 +245,15 @@ abstract contract MarketTest is Test {
         return openProject(defaultParams());
     }
 
+    /// @dev Like `openProject`, but behind a gate, so that it is not sealed.
+    function openGatedProject(ProjectParams memory params) internal returns (uint40 projectId) {
+        projectId = createProject(params);
+        address gate = address(new OpenGate());
+        vm.prank(owner);
+        market.setGate(projectId, gate, params.openUntil);
+        settleHead(projectId, Code.VALID, 0, 0, 0);
+    }
+
     function commitmentOf(uint40 projectId, address contributor, string memory cid) internal view returns (bytes32) {
         return Digests.commitment(block.chainid, address(market), projectId, contributor, cid, SALT);
     }
@@ -248,6 +274,17 @@ abstract contract MarketTest is Test {
         index = commit(projectId, contributor, cid);
         skipBlocks(1);
         reveal(projectId, index, contributor, cid);
+    }
+
+    function offer(uint40 projectId, uint32 index, address contributor, uint96 price) internal {
+        vm.prank(contributor);
+        market.offer(projectId, index, BETTER, SALT, price, KEY_HASH);
+    }
+
+    /// @dev Commit and offer. The submission is EVALUATING then, unless another one is pending.
+    function submitSealed(uint40 projectId, address contributor, uint96 price) internal returns (uint32 index) {
+        index = commit(projectId, contributor, BETTER);
+        offer(projectId, index, contributor, price);
     }
 
     /// @dev Start the waiting head's timeout, and let it pass.

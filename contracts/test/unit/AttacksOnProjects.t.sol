@@ -151,9 +151,9 @@ contract AttacksOnProjectsTest is MarketTest {
         assertEq(creditOf(carol), BOND); // more than half of the queue is free
     }
 
-    /// @dev Two accounts fill the queue and never reveal. Each submission delays the queue by the reveal period that an
-    ///      honest contributor needs, and costs the whole bond.
-    function test_unrevealed_commits_filling_the_queue_expire_and_lose_their_bonds() public {
+    /// @dev Two accounts fill the queue and never reveal. Each submission costs a fee, and delays the queue by only
+    ///      the ten blocks that a plain model gets at its turn.
+    function test_unrevealed_commits_filling_the_queue_expire_together_and_lose_a_fee_each() public {
         uint40 id = openProject();
         for (uint256 i = 0; i < MAX_PENDING; ++i) {
             commit(id, i % 2 == 0 ? bob : carol, INITIAL);
@@ -163,9 +163,9 @@ contract AttacksOnProjectsTest is MarketTest {
             skipBlocks(1);
             market.advance(id, 10); // as keepers do
         }
-        assertEq(vm.getBlockNumber() - since, MAX_PENDING * (REVEAL_BLOCKS + UNHURRIED_BLOCKS + 2));
-        assertEq(creditOf(treasury), MAX_PENDING * BOND);
-        assertEq(creditOf(bob) + creditOf(carol), 0);
+        assertEq(vm.getBlockNumber() - since, UNHURRIED_BLOCKS + 1 + MAX_PENDING * (MIN_TURN_BLOCKS + 1));
+        assertEq(creditOf(treasury), MAX_PENDING * FEE);
+        assertEq(creditOf(bob) + creditOf(carol), MAX_PENDING * (BOND - FEE));
     }
 
     // ---- stuck funds

@@ -24,7 +24,7 @@ contract Wallet is IERC1271 {
 
 /// @dev Commits and reveals on behalf of an author: `commitFor` and `revealFor`.
 contract ModelSubmissionAuthorsTest is MarketTest {
-    uint256 private constant KEY = 0xa11ce;
+    uint256 private constant AUTHOR_KEY = 0xa11ce;
     uint256 private constant OTHER_KEY = 0xb0b;
 
     uint40 private projectId;
@@ -32,7 +32,7 @@ contract ModelSubmissionAuthorsTest is MarketTest {
 
     function setUp() public override {
         super.setUp();
-        author = vm.addr(KEY);
+        author = vm.addr(AUTHOR_KEY);
         accounts.push(author);
         projectId = openProject();
     }
@@ -42,10 +42,10 @@ contract ModelSubmissionAuthorsTest is MarketTest {
     function test_commitFor_gives_the_reward_and_attribution_to_the_author() public {
         vm.expectEmit(address(market));
         emit IModelSubmission.SubmissionPaidFor(projectId, 1, bob);
-        uint32 index = _enter(bob, author, KEY, BETTER);
+        uint32 index = _enter(bob, author, AUTHOR_KEY, BETTER);
         assertEq(market.getSubmission(projectId, index).contributor, author);
         skipBlocks(1);
-        _revealFor(index, author, KEY, BETTER);
+        _revealFor(index, author, AUTHOR_KEY, BETTER);
         settleImproved(projectId);
         assertEq(creditOf(author), MAX_REWARD);
         assertEq(creditOf(bob), BOND);
@@ -53,9 +53,9 @@ contract ModelSubmissionAuthorsTest is MarketTest {
     }
 
     function test_commitFor_charges_the_payer_if_the_model_does_not_improve() public {
-        uint32 index = _enter(bob, author, KEY, BETTER);
+        uint32 index = _enter(bob, author, AUTHOR_KEY, BETTER);
         skipBlocks(1);
-        _revealFor(index, author, KEY, BETTER);
+        _revealFor(index, author, AUTHOR_KEY, BETTER);
         settleMissed(projectId);
         assertEq(creditOf(author), 0);
         assertEq(creditOf(bob), BOND - FEE);
@@ -71,9 +71,9 @@ contract ModelSubmissionAuthorsTest is MarketTest {
     function test_commitFor_accepts_an_erc1271_wallet_signature() public {
         address wallet = address(new Wallet(author));
         accounts.push(wallet);
-        uint32 index = _enter(bob, wallet, KEY, BETTER);
+        uint32 index = _enter(bob, wallet, AUTHOR_KEY, BETTER);
         skipBlocks(1);
-        _revealFor(index, wallet, KEY, BETTER);
+        _revealFor(index, wallet, AUTHOR_KEY, BETTER);
         settleImproved(projectId);
         assertEq(creditOf(wallet), MAX_REWARD);
         assertSolvent();
@@ -84,7 +84,7 @@ contract ModelSubmissionAuthorsTest is MarketTest {
     function test_commitFor_rejects_a_different_payer_or_key() public {
         bytes32 commitment = commitmentOf(projectId, author, BETTER);
         bytes memory forBob =
-            signEcdsa(KEY, Digests.entryDigest(separatorOn(block.chainid, address(market)), commitment, bob));
+            signEcdsa(AUTHOR_KEY, Digests.entryDigest(separatorOn(block.chainid, address(market)), commitment, bob));
         vm.expectRevert(abi.encodeWithSelector(IModelSubmission.BadSignature.selector, author));
         vm.prank(carol);
         market.commitFor{value: BOND}(projectId, commitment, author, forBob);
@@ -99,13 +99,13 @@ contract ModelSubmissionAuthorsTest is MarketTest {
     /// @dev Attack: replay a known model's commit in its author's name, which costs the author queue slots and
     ///      reputation.
     function test_commitFor_rejects_a_reused_signature() public {
-        uint32 index = _enter(bob, author, KEY, BETTER);
+        uint32 index = _enter(bob, author, AUTHOR_KEY, BETTER);
         skipBlocks(1);
-        _revealFor(index, author, KEY, BETTER);
+        _revealFor(index, author, AUTHOR_KEY, BETTER);
         settleMissed(projectId);
         bytes32 commitment = commitmentOf(projectId, author, BETTER);
         bytes memory signature =
-            signEcdsa(KEY, Digests.entryDigest(separatorOn(block.chainid, address(market)), commitment, bob));
+            signEcdsa(AUTHOR_KEY, Digests.entryDigest(separatorOn(block.chainid, address(market)), commitment, bob));
         vm.expectRevert(IModelSubmission.SignatureUsed.selector);
         vm.prank(bob);
         market.commitFor{value: BOND}(projectId, commitment, author, signature);
@@ -118,9 +118,9 @@ contract ModelSubmissionAuthorsTest is MarketTest {
     }
 
     function test_commitFor_limits_an_author_with_many_payers_to_one_accounts_slots() public {
-        _enter(bob, author, KEY, BETTER);
-        _enter(carol, author, KEY, BETTER);
-        _expectNoPlace(stranger, KEY, MAX_PENDING_PER_ACCOUNT);
+        _enter(bob, author, AUTHOR_KEY, BETTER);
+        _enter(carol, author, AUTHOR_KEY, BETTER);
+        _expectNoPlace(stranger, AUTHOR_KEY, MAX_PENDING_PER_ACCOUNT);
     }
 
     /// @dev An owner must not shut anybody out.
@@ -153,7 +153,7 @@ contract ModelSubmissionAuthorsTest is MarketTest {
         market.setSponsor(projectId, bob, 3);
         commit(projectId, bob, BETTER);
         commit(projectId, bob, "bafybob");
-        _enter(bob, author, KEY, BETTER);
+        _enter(bob, author, AUTHOR_KEY, BETTER);
     }
 
     function test_setSponsor_rejects_a_non_owner() public {
@@ -166,23 +166,24 @@ contract ModelSubmissionAuthorsTest is MarketTest {
 
     /// @dev The signature covers the submission's index, because the same commitment can be submitted twice.
     function test_revealFor_rejects_a_signature_for_another_submission() public {
-        uint32 index = _enter(bob, author, KEY, BETTER);
+        uint32 index = _enter(bob, author, AUTHOR_KEY, BETTER);
         bytes32 commitment = commitmentOf(projectId, author, BETTER);
-        bytes memory signature =
-            signEcdsa(KEY, Digests.revealDigest(separatorOn(block.chainid, address(market)), commitment, index + 1));
+        bytes memory signature = signEcdsa(
+            AUTHOR_KEY, Digests.revealDigest(separatorOn(block.chainid, address(market)), commitment, index + 1)
+        );
         skipBlocks(1);
         vm.expectRevert(abi.encodeWithSelector(IModelSubmission.BadSignature.selector, author));
         vm.prank(stranger);
         market.revealFor(projectId, index, BETTER, SALT, signature);
     }
 
-    function test_payer_loses_the_bond_if_the_model_is_never_revealed() public {
-        uint32 index = _enter(bob, author, KEY, BETTER);
+    function test_payer_loses_a_fee_if_the_model_is_never_revealed() public {
+        uint32 index = _enter(bob, author, AUTHOR_KEY, BETTER);
         waitOutHead(projectId);
         market.advance(projectId, 1);
         assertFinal(projectId, index, Outcome.UNREVEALED);
-        assertEq(creditOf(bob), 0);
-        assertEq(creditOf(treasury), BOND);
+        assertEq(creditOf(bob), BOND - FEE);
+        assertEq(creditOf(treasury), FEE);
     }
 
     // ---- helpers

@@ -15,7 +15,16 @@ contract ModelSubmissionDeploymentTest is MarketTest {
         vm.expectEmit();
         emit IModelSubmission.TokenChanged(COIN, COIN_MIN_FEE);
         ModelSubmission deployed = new ModelSubmission(
-            administration, governance, wired, address(center), treasury, holdout, desk, defaultLimits(), initialTokens
+            administration,
+            governance,
+            wired,
+            address(center),
+            treasury,
+            holdout,
+            desk,
+            offerDesk,
+            defaultLimits(),
+            initialTokens
         );
 
         assertEq(address(deployed.administration()), address(administration));
@@ -41,6 +50,7 @@ contract ModelSubmissionDeploymentTest is MarketTest {
             address(0),
             holdout,
             desk,
+            offerDesk,
             defaultLimits(),
             initialTokens
         );
@@ -106,7 +116,16 @@ contract ModelSubmissionDeploymentTest is MarketTest {
         IAttestationCenter wired = IAttestationCenter(address(center));
         vm.expectRevert(abi.encodeWithSelector(IModelSubmission.BadParameter.selector, name));
         new ModelSubmission(
-            administration, governance, wired, address(center), treasury, holdout, desk, limits, initialTokens
+            administration,
+            governance,
+            wired,
+            address(center),
+            treasury,
+            holdout,
+            desk,
+            offerDesk,
+            limits,
+            initialTokens
         );
     }
 }

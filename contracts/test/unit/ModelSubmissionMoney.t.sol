@@ -224,8 +224,8 @@ contract ModelSubmissionMoneyTest is MarketTest {
         assertFinal(projectId, 1, Outcome.EXPIRED);
         assertEq(creditOf(owner), POOL + BUDGET - FEE);
         assertEq(creditOf(alice), 2 * BOND);
-        assertEq(creditOf(bob), 0);
-        assertEq(creditOf(treasury), BOND);
+        assertEq(creditOf(bob), BOND - FEE);
+        assertEq(creditOf(treasury), FEE);
         assertEq(escrowedIn(COIN), 0);
         assertSolvent();
     }

@@ -73,14 +73,15 @@ contract ModelSubmissionOpeningsTest is MarketTest {
         assertEq(market.advance(projectId, 9), 1); // the need changed: nothing is lost
         center.setMood(FakeAttestationCenter.Mood.WILLING);
         assertEq(market.advance(projectId, 9), 1);
-        skipBlocks(REVEAL_BLOCKS);
+        skipBlocks(MIN_TURN_BLOCKS);
         assertEq(market.advance(projectId, 9), 0);
         reveal(projectId, index, alice, BETTER);
         assertStatus(projectId, index, SubmissionStatus.EVALUATING);
     }
 
-    /// @dev Each submission gets its full reveal period once it is the head.
+    /// @dev Behind a gate, each submission gets its full reveal period once it is the head.
     function test_second_submissions_timer_starts_when_it_reaches_the_head() public {
+        projectId = openGatedProject(defaultParams());
         commit(projectId, alice, BETTER);
         uint32 second = commit(projectId, bob, "bafybob");
         waitOutHead(projectId);

@@ -74,6 +74,7 @@ contract ModelSubmissionOutcomesTest is MarketTest {
     }
 
     function test_worse_outcome_emits_a_slash_event() public {
+        projectId = openGatedProject(defaultParams());
         uint32 index = submit(projectId, alice, BETTER);
         vm.expectEmit(address(market));
         emit IModelSubmission.BondSlashed(projectId, index, BOND - FEE);
@@ -92,9 +93,9 @@ contract ModelSubmissionOutcomesTest is MarketTest {
         vm.expectEmit(address(market));
         emit IModelSubmission.SubmissionSettled(projectId, index, 0, Outcome.UNREVEALED, 0, 0, 0);
         vm.expectEmit(address(market));
-        emit IModelSubmission.BondSlashed(projectId, index, BOND);
+        emit IModelSubmission.BondSlashed(projectId, index, FEE);
         vm.expectEmit(address(market));
-        emit IModelSubmission.Credited(treasury, COIN, BOND);
+        emit IModelSubmission.Credited(treasury, COIN, FEE);
         vm.prank(stranger);
         market.advance(projectId, 1);
     }

@@ -5,7 +5,8 @@ import {IModelSubmission} from "../../src/interfaces/IModelSubmission.sol";
 import {Code, Outcome, ProjectParams} from "../../src/types/Types.sol";
 import {MarketTest} from "../support/MarketTest.sol";
 
-/// @dev Alice commits while Bob's model is being evaluated. Each test decides how Bob's submission ends.
+/// @dev Alice commits while Bob's model is being evaluated. Each test decides how Bob's submission ends. The
+///      project has a gate, because a sealed one never takes more than a fee.
 contract ModelSubmissionOvertakenTest is MarketTest {
     uint32 private constant BOBS = 1;
     uint32 private constant ALICES = 2;
@@ -109,7 +110,7 @@ contract ModelSubmissionOvertakenTest is MarketTest {
     // ---- helpers
 
     function _queueBehindBob(ProjectParams memory params) private {
-        projectId = openProject(params);
+        projectId = openGatedProject(params);
         submit(projectId, bob, "bafybob");
         commit(projectId, alice, BETTER);
         skipBlocks(1);

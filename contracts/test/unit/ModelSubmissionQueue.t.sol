@@ -113,12 +113,12 @@ contract ModelSubmissionQueueTest is MarketTest {
         uint32 honest = commit(small, alice, BETTER);
 
         waitOutHead(small);
-        assertEq(market.advance(small, 9), 1);
+        assertEq(market.advance(small, 9), 2); // also starts alice's ten blocks
         reveal(small, honest, alice, BETTER);
         settleImproved(small);
         assertFinal(small, honest, Outcome.IMPROVED);
         assertEq(creditOf(alice), BOND + MAX_REWARD);
-        assertEq(creditOf(treasury), BOND);
+        assertEq(creditOf(treasury), FEE);
         assertSolvent();
     }
 
@@ -188,7 +188,7 @@ contract ModelSubmissionQueueTest is MarketTest {
         skipBlocks(UNHURRIED_BLOCKS);
         assertEq(market.advance(projectId, 9), 0); // the grace period, in which most contributors reveal
         skipBlocks(1);
-        uint256 until = vm.getBlockNumber() + REVEAL_BLOCKS;
+        uint256 until = vm.getBlockNumber() + MIN_TURN_BLOCKS; // later than REVEAL_BLOCKS from the commit
         vm.expectEmit(address(market));
         emit IModelSubmission.HeadWaits(projectId, index, Need.REVEAL, until);
         assertEq(market.advance(projectId, 9), 1);

@@ -33,7 +33,7 @@ contract ModelSubmissionReadersTest is MarketTest {
         _expectWait(id, index, Need.NOTHING, 0);
         skipBlocks(UNHURRIED_BLOCKS + 1);
         market.advance(id, 1);
-        uint256 until = vm.getBlockNumber() + REVEAL_BLOCKS;
+        uint256 until = vm.getBlockNumber() + MIN_TURN_BLOCKS;
         _expectWait(id, index, Need.REVEAL, until);
         center.setMood(FakeAttestationCenter.Mood.REFUSING);
         market.advance(id, 1);

@@ -6,7 +6,7 @@ import {MarketTest} from "../support/MarketTest.sol";
 
 /// @dev `withdrawBySig`, with which an account that has no ETH moves its credit.
 contract ModelSubmissionSignedWithdrawalsTest is MarketTest {
-    uint256 private constant KEY = 0xa11ce;
+    uint256 private constant ACCOUNT_KEY = 0xa11ce;
     uint40 private constant EXPIRY = 1_000;
 
     address private account;
@@ -15,7 +15,7 @@ contract ModelSubmissionSignedWithdrawalsTest is MarketTest {
     function setUp() public override {
         super.setUp();
         asset = address(token);
-        account = vm.addr(KEY);
+        account = vm.addr(ACCOUNT_KEY);
         accounts.push(account);
         earn();
     }
@@ -63,7 +63,7 @@ contract ModelSubmissionSignedWithdrawalsTest is MarketTest {
         bytes32 kind = keccak256("Withdrawal(address account,address token,address to,uint256 nonce,uint40 expiry)");
         bytes32 content = keccak256(abi.encode(kind, account, asset, wallet, nonce, EXPIRY));
         bytes32 separator = separatorOn(block.chainid, address(market));
-        return signEcdsa(KEY, keccak256(abi.encodePacked(hex"1901", separator, content)));
+        return signEcdsa(ACCOUNT_KEY, keccak256(abi.encodePacked(hex"1901", separator, content)));
     }
 
     function expectBadSignature(address money, address to, uint40 expiry) private {

@@ -39,6 +39,7 @@ abstract contract OutcomeRows is MarketTest {
 
     address[3] private attesters;
     uint40 private projectId;
+    bool private isGated;
 
     function setUp() public override {
         super.setUp();
@@ -83,16 +84,16 @@ abstract contract OutcomeRows is MarketTest {
 
     function test_worse_payouts_match_the_outcome_table() public {
         Numbers memory loss = Numbers(Code.VALID, 10_000, 5_000, -8_000);
-        _checkRow(defaultParams(), loss, Row(Outcome.WORSE, 0, 0, 0, BOND - FEE));
+        _checkRow(defaultParams(), loss, Row(Outcome.WORSE, BOND - FEE, 0, 0, 0));
         // The owner pays only for NOT_IMPROVED.
-        _checkRow(_ownerPaysMisses(), loss, Row(Outcome.WORSE, 0, 0, 0, BOND - FEE));
+        _checkRow(_ownerPaysMisses(), loss, Row(Outcome.WORSE, BOND - FEE, 0, 0, 0));
     }
 
     /// @dev The numbers of an evaluation that is not VALID are ignored.
     function test_invalid_payouts_match_the_outcome_table() public {
         Numbers memory gain = Numbers(Code.INVALID, 0, 1_000_000, 900_000);
-        _checkRow(defaultParams(), gain, Row(Outcome.INVALID, 0, 0, 0, BOND - FEE));
-        _checkRow(_ownerPaysMisses(), gain, Row(Outcome.INVALID, 0, 0, 0, BOND - FEE));
+        _checkRow(defaultParams(), gain, Row(Outcome.INVALID, BOND - FEE, 0, 0, 0));
+        _checkRow(_ownerPaysMisses(), gain, Row(Outcome.INVALID, BOND - FEE, 0, 0, 0));
     }
 
     function test_unavailable_payouts_match_the_outcome_table() public {
@@ -146,12 +147,20 @@ abstract contract OutcomeRows is MarketTest {
         _assertAlice(index, Row(Outcome.CANCELLED, BOND, 0, FEE, 0), 0);
     }
 
+    function test_worse_and_invalid_cost_the_bond_behind_a_gate() public {
+        isGated = true;
+        Numbers memory loss = Numbers(Code.VALID, 10_000, 5_000, -8_000);
+        _checkRow(_ownerPaysMisses(), loss, Row(Outcome.WORSE, 0, 0, 0, BOND - FEE));
+        Numbers memory gain = Numbers(Code.INVALID, 0, 1_000_000, 900_000);
+        _checkRow(_ownerPaysMisses(), gain, Row(Outcome.INVALID, 0, 0, 0, BOND - FEE));
+    }
+
     function test_unrevealed_payouts_match_the_outcome_table() public {
         _start();
         uint32 index = commit(projectId, alice, BETTER);
         waitOutHead(projectId);
         market.advance(projectId, 1);
-        _assertUnevaluated(index, Row(Outcome.UNREVEALED, 0, 0, 0, BOND));
+        _assertUnevaluated(index, Row(Outcome.UNREVEALED, BOND - FEE, 0, 0, FEE));
     }
 
     // ---- baseline
@@ -185,7 +194,7 @@ abstract contract OutcomeRows is MarketTest {
         for (uint256 way = 0; way < CERTIFICATES; ++way) {
             uint256 before = vm.snapshotState();
             Certified memory certified = _certified(way);
-            projectId = openProject(params);
+            projectId = isGated ? openGatedProject(params) : openProject(params);
             uint32 index = submit(projectId, alice, BETTER);
             center.settle(_verdictBy(certified, numbers));
 

@@ -4,6 +4,8 @@ pragma solidity ^0.8.30;
 import {Administration} from "../../src/Administration.sol";
 import {Holdout} from "../../src/Holdout.sol";
 import {ModelSubmission} from "../../src/ModelSubmission.sol";
+import {MarketDesk} from "../../src/MarketDesk.sol";
+import {OfferDesk} from "../../src/OfferDesk.sol";
 import {ProjectDesk} from "../../src/ProjectDesk.sol";
 import {IAdministration} from "../../src/interfaces/IAdministration.sol";
 import {IAttestationCenter} from "../../src/interfaces/IAttestationCenter.sol";
@@ -41,7 +43,16 @@ contract WiringTest is MarketTest {
         IModelSubmission.Limits memory limits = defaultLimits();
         limits.firstProject = 2 ** 32;
         new ModelSubmission(
-            administration, _governance(), _center(), address(avsLogic), treasury, holdout, desk, limits, initialTokens
+            administration,
+            _governance(),
+            _center(),
+            address(avsLogic),
+            treasury,
+            holdout,
+            desk,
+            offerDesk,
+            limits,
+            initialTokens
         );
     }
 
@@ -57,6 +68,7 @@ contract WiringTest is MarketTest {
             treasury,
             holdout,
             desk,
+            offerDesk,
             defaultLimits(),
             initialTokens
         );
@@ -69,6 +81,7 @@ contract WiringTest is MarketTest {
             treasury,
             holdout,
             desk,
+            offerDesk,
             defaultLimits(),
             initialTokens
         );
@@ -81,12 +94,22 @@ contract WiringTest is MarketTest {
             treasury,
             holdout,
             desk,
+            offerDesk,
             defaultLimits(),
             initialTokens
         );
         _expectNotDeployed("avsLogic");
         new ModelSubmission(
-            administration, _governance(), _center(), nobody, treasury, holdout, desk, defaultLimits(), initialTokens
+            administration,
+            _governance(),
+            _center(),
+            nobody,
+            treasury,
+            holdout,
+            desk,
+            offerDesk,
+            defaultLimits(),
+            initialTokens
         );
     }
 
@@ -164,6 +187,7 @@ contract WiringTest is MarketTest {
             treasury,
             IHoldout(nobody),
             desk,
+            offerDesk,
             defaultLimits(),
             initialTokens
         );
@@ -184,7 +208,7 @@ contract WiringTest is MarketTest {
         _refuse(address(holdout), "treasury", nobody, treasury);
     }
 
-    // ---- ProjectDesk
+    // ---- desks
 
     function test_constructor_reverts_if_the_desk_has_no_code() public {
         desk = ProjectDesk(nobody);
@@ -192,15 +216,29 @@ contract WiringTest is MarketTest {
         _deploy();
     }
 
+    function test_constructor_reverts_if_the_offer_desk_has_no_code() public {
+        offerDesk = OfferDesk(nobody);
+        _expectNotDeployed("offerDesk");
+        _deploy();
+    }
+
     function test_constructor_reverts_if_the_desk_references_another_contract() public {
+        _refuseEachLink(address(desk));
+    }
+
+    function test_constructor_reverts_if_the_offer_desk_references_another_contract() public {
+        _refuseEachLink(address(offerDesk));
+    }
+
+    function _refuseEachLink(address where) private {
         string[4] memory names = ["administration", "attestationCenter", "treasury", "holdout"];
         address[4] memory expected = [address(administration), address(center), treasury, address(holdout)];
         for (uint256 i = 0; i < names.length; ++i) {
             uint256 before = vm.snapshotState();
             address[4] memory links = [expected[0], expected[1], expected[2], expected[3]];
             links[i] = nobody;
-            vm.mockCall(address(desk), abi.encodeCall(ProjectDesk.links, ()), abi.encode(links));
-            _refuse(address(desk), names[i], nobody, expected[i]);
+            vm.mockCall(where, abi.encodeCall(MarketDesk.links, ()), abi.encode(links));
+            _refuse(where, names[i], nobody, expected[i]);
             vm.revertToState(before);
         }
     }
@@ -216,6 +254,7 @@ contract WiringTest is MarketTest {
             treasury,
             holdout,
             desk,
+            offerDesk,
             defaultLimits(),
             initialTokens
         );

@@ -34,13 +34,7 @@ library Endings {
         _finishUnevaluated(self, projectId, index, outcome);
         if (index == Submissions.BASELINE) return _cancel(self, projectId);
         if (entry.isCheck(index)) return;
-        BondShares memory shares = Rewards.splitBond(outcome, bond, fee, false);
-        // Behind a gate, not revealing costs only a fee when there can be an honest reason: the gate may name data that
-        // nobody has, and an overtaken model may no longer be able to win.
-        if (outcome == Outcome.UNREVEALED && (entry.isSealed() || entry.data[index] != 0 || entry.isOvertaken(index))) {
-            shares = BondShares(bond - fee, fee, false);
-        }
-        _returnBond(self, projectId, index, shares, treasury);
+        _returnBond(self, projectId, index, Rewards.splitBond(outcome, bond, fee, false), treasury);
     }
 
     /// @notice Finalize the head with an approved evaluation.

@@ -72,7 +72,8 @@ library Rewards {
         if (outcome == Outcome.NOT_IMPROVED && ownerPaysMisses) return BondShares(bond, 0, true);
         if (outcome == Outcome.NOT_IMPROVED || outcome == Outcome.UNAVAILABLE) return BondShares(bond - fee, 0, false);
         if (outcome == Outcome.WORSE || outcome == Outcome.INVALID) return BondShares(0, bond - fee, false);
-        if (outcome == Outcome.UNREVEALED) return BondShares(0, bond, false);
+        // Not revealing can have an honest reason: a lost connection, or a gate that names data which nobody has.
+        if (outcome == Outcome.UNREVEALED) return BondShares(bond - fee, fee, false);
         return BondShares(bond, 0, false); // EXPIRED, CANCELLED
     }
 

@@ -24,6 +24,7 @@ from tests.kit.chain.gas_market import (
     Cost,
     Settled,
     open_market,
+    sell_sealed_models,
     settle_project,
 )
 from zarathustra.core.types import Micro
@@ -59,6 +60,7 @@ async def measure(title: str, chain: DevelopmentChain) -> None:
         for _ in range(TOGETHER):
             await market.create_project()
         single[f"submitTasks, {TOGETHER} baselines, 85 of 128"] = await market.settle(85, gain=Micro(0))
+        single |= await sell_sealed_models(market, 85)
 
     print(f"\n{title}\n{'transaction':<36} {'gas':>10} {'new slots':>10}")
     for name, cost in single.items():

@@ -4,6 +4,7 @@ Every transaction gets its own block, so the newest block shows what the last ca
 """
 
 import asyncio
+import hashlib
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from dataclasses import dataclass, field
@@ -49,6 +50,7 @@ ETHER: Final = 10**18
 PURSE: Final = Wei(1_000 * ETHER)
 POLL_S: Final = 0.005
 SALT: Final = b"\x5a" * 32
+MODEL_KEY: Final = b"\x6b" * 32
 ACTIVATION_BLOCKS: Final = 1
 GAIN: Final = Micro(20_000)
 NO_STORE: Final = "http://127.0.0.1:9"  # no artefact is read or written
@@ -219,6 +221,12 @@ class Contributor:
         await self.client.market.reveal(self.project_id, index, ARTEFACT, SALT)
         return await fetch_cost(self.market.rpc)
 
+    async def offer(self, index: SubmissionIndex) -> Cost:
+        """Offer the model as a sealed one, and return the gas cost."""
+        key_hash = hashlib.sha256(MODEL_KEY).digest()
+        await self.client.market.offer(self.project_id, index, ARTEFACT, SALT, price=Wei(ETHER), key_hash=key_hash)
+        return await fetch_cost(self.market.rpc)
+
 
 @asynccontextmanager
 async def open_contributor(market: Market, project_id: ProjectId) -> AsyncIterator[Contributor]:
@@ -308,3 +316,23 @@ async def settle_project(market: Market, signers: int, single: dict[str, Cost]) 
             improved.append(await market.settle(signers, gain=GAIN))
     attestation = await fetch_attestation_gas(market.rpc) if isinstance(market.chain, Anvil) else None
     return Settled(baseline, improved[0], improved[1], attestation)
+
+
+async def sell_sealed_models(market: Market, signers: int) -> dict[str, Cost]:
+    """Queue two offers in a new project, and let both win. Return the gas of each kind of transaction."""
+    project_id, _ = await market.create_project()
+    await market.settle(signers, gain=Micro(0))
+    first, second = SubmissionIndex(1), SubmissionIndex(2)
+    costs = {}
+    async with open_contributor(market, project_id) as contributor:
+        await contributor.commit()
+        costs["offer, which opens the task"] = await contributor.offer(first)
+        await contributor.commit()
+        costs["offer, which waits in the queue"] = await contributor.offer(second)
+    await market.settle(signers, gain=GAIN)
+    await market.owner.market.publish_key(project_id, first, MODEL_KEY)
+    costs["publishKey"] = await fetch_cost(market.rpc)
+    await market.owner.market.advance_if_due(project_id)
+    costs["advance, which opens an offer's task"] = await fetch_cost(market.rpc)
+    costs["submitTask, a later sealed win"] = await market.settle(signers, gain=GAIN)
+    return costs

@@ -11,7 +11,12 @@ from zarathustra.chain.abi import CONTRACTS, TIMELOCK, load_abi
 
 ABI: Final = ROOT / "zarathustra" / "chain" / "abi"
 # The timelock is OpenZeppelin's, unchanged, and has no page of signatures.
-PAGES: Final = (*(contract for contract in CONTRACTS if contract != TIMELOCK), "EigenLayerAdapter", "Gateways")
+PAGES: Final = (
+    *(contract for contract in CONTRACTS if contract != TIMELOCK),
+    "EigenLayerAdapter",
+    "Gateways",
+    "OperatorKeys",
+)
 START: Final = "<!-- signatures: generated -->"
 END: Final = "<!-- end of signatures -->"
 NO_BREAK: Final = "\N{NO-BREAK SPACE}"  # in a parameter, until lines are folded

@@ -113,7 +113,7 @@ def main(megabytes: int) -> None:
 
 async def run(size: int, *, is_sealed: bool) -> Costs:
     costs, champion = Costs(), build_stump(1)
-    async with open_world(champion, max_bytes=2 * size, is_sealed=is_sealed) as world:
+    async with open_world(champion, max_bytes=size + 10**6, is_sealed=is_sealed) as world:
         for number in range(ROUNDS + 1):
             model = build_large_model(size, seed=number)
             await win(world, costs, champion, model)
@@ -168,7 +168,13 @@ async def open_world(baseline: bytes, *, max_bytes: int, is_sealed: bool) -> Asy
         metadata = json.dumps({"format": METADATA_FORMAT, "title": "Sealing"}).encode()
         artefacts = Artefacts(architecture=architecture, evaluator=EVALUATOR, parameters=baseline, metadata=metadata)
         terms = replace(TERMS, max_reward=Wei(ETHER), pool=Wei(10 * ETHER), budget=Wei(2 * ETHER), reveal_blocks=7_200)
-        await fund_project(await start(open_client(network, ACCOUNTS[OWNER], poll_seconds=0.05)), artefacts, terms)
+        await fund_project(
+            await start(open_client(network, ACCOUNTS[OWNER], poll_seconds=0.05)),
+            artefacts,
+            terms,
+            payment=None,
+            test_set=b"",
+        )
         await market.certify(Verdict())
         contributor = await start(open_client(network, ACCOUNTS[CONTRIBUTOR], poll_seconds=0.05))
         yield World(market, contributor, TicketFolder(folder / "tickets"), await start(Fetcher([rpc_endpoint(store)])))

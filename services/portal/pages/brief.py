@@ -72,6 +72,7 @@ class Briefs:
             dispute_blocks=terms.dispute_blocks,
             portal_url=portal_url if self.has_network_file else "",
             is_gated=project.test_data is DataSource.GATE,
+            is_sealed=project.is_sealed(self.deployment.get_release(ProjectId(project.project_id))),
             has_winner=bool(project.champion_index),
             ceilings=project.ceilings,
             licence=about.licence if about else "",

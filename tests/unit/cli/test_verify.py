@@ -1,11 +1,14 @@
 """Tests for `zarathustra verify` with a receipt file."""
 
+import json
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
 from click.testing import CliRunner, Result
 
 from tests.kit.chain.deployment import build_record
+from tests.kit.verdicts import build_evidence
 from zarathustra.cli.reader.verify import verify
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
@@ -34,3 +37,13 @@ def test_invalid_receipt_file_is_reported_before_contacting_a_node(network: Path
 @pytest.mark.parametrize("arguments", [["one", "1"], ["network.json", "--save", "receipt.json"]])
 def test_verify_without_a_submission_or_receipt_is_a_usage_error(network: Path, arguments: list[str]) -> None:
     assert run(network, *(str(network) if one == "network.json" else one for one in arguments)).exit_code == 2
+
+
+def test_secret_scores_are_named_as_unchecked_and_are_no_failure(
+    network: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("zarathustra.cli.reader.verify.read", lambda *_: replace(build_evidence(), ours=None))
+    result = run(network, "1", "1")
+    assert (result.exit_code, "scores   not checked: " in result.output) == (0, True)
+    document = json.loads(run(network, "1", "1", "--json").stdout)
+    assert (document["not_checked"], set(document["checks"])) == (["scores"], {"seed", "votes", "report", "outcome"})

@@ -142,3 +142,14 @@ async def test_temporary_failure_needs_a_retry_and_hides_no_other_champion(marke
         await check(offline, build_artefacts())
     assert "other projects: there is no sandbox" in await check(market, build_artefacts(), open_scorer=lack_sandbox)
     assert await find_newest_successor(open_account(offline, ACCOUNTS[OWNER]).reader, 1) == 1
+
+
+async def test_sealed_champion_is_compared_by_its_plain_model(market):
+    def refuse_to_score():
+        raise AssertionError("the champion is the baseline, so nothing must be scored")
+
+    await publish(market, LINE_TERMS, artefacts=build_artefacts())
+    await market.win_sealed(1, build_model(0.25))
+
+    assert await check(market, build_successor(None, 0.25), open_scorer=refuse_to_score) == ""
+    assert (await check(market, build_successor(None, 0.5))).startswith("new_champion: You may pay twice")

@@ -100,8 +100,9 @@ async def test_page_and_brief_lead_a_newcomer_and_totals_include_withheld_reward
     chain, store = await build_win()
     async with open_site(tmp_path, chain, store=store) as site:
         for path in ("/projects/1", "/projects/1/brief.md"):
-            for text in (",solvers] @ ", "config init --network", "account send", "read it without paying"):
-                await site.wait_for(path, text)
+            for text in (",solvers] @ ", "config init --network", "account send"):
+                assert b"read it without paying" not in await site.wait_for(path, text)
+        await site.wait_for("/projects/1/brief.md", "Your model is encrypted")
         header, _, body = (await site.wait_for("/projects/1", "Get started")).partition(b'id="description"')
         assert b'<a href="/projects/1#start">Get started</a>' in header
         assert b'id="start"' in body

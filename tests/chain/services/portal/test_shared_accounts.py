@@ -44,8 +44,13 @@ async def test_form_refuses_or_reports_what_could_cost_a_prize(
     async with open_upload_scene(market, anvil.url, tmp_path, draft, terms) as scene:
         contest, tab, misses = scene.contest, scene.visitor.tab, list[str]()
 
-        async def submit(expected: str, *, is_done: bool = False, file: str = first, **fields: str) -> None:
-            result = await scene.submit(file, **{"payee": WALLET, "joinCode": "", "note": "", **fields})
+        async def submit(
+            expected: str, *, is_done: bool = False, file: str = first, replaces: str = "", **fields: str
+        ) -> None:
+            fields = {"payee": WALLET, "joinCode": "", "note": "", **fields}
+            result = await scene.submit(file, answer="Change the wallet" if replaces else "", **fields)
+            if replaces and replaces.lower() not in (question := await tab.text_content("dialog")).lower():
+                misses.append(f"{replaces!r}: {question!r}")
             if expected not in result or (DONE in result) != is_done:
                 misses.append(f"{expected!r}: {result!r}")
 
@@ -60,27 +65,27 @@ async def test_form_refuses_or_reports_what_could_cost_a_prize(
         account = compute_address(parse_secret(secret))
         await submit("joined with another code", joinCode=bob.code)
         await submit("contains an account secret", note=secret)
-        await submit("Download its backup", payee=f"0x{account.hex()}")
-        await submit("has no checksum", is_done=True, payee=MISTYPED.lower(), joinCode=ada.code)
+        await submit("Download its backup", payee=(own := f"0x{account.hex()}"), replaces=WALLET)
+        await submit("has no checksum", is_done=True, payee=MISTYPED.lower(), joinCode=ada.code, replaces=own)
         await tab.unroute(info)
         await submit("has no checksum", is_done=True, payee=MISTYPED.lower())
 
         await tab.route(down := f"{scene.relayers[1].url}/**", lambda route: route.abort())
-        for _ in range(2):
-            await submit("may still go to your earlier address", payee=OTHER)
+        for replaced in (MISTYPED, ""):
+            await submit("may still go to your earlier address", payee=OTHER, replaces=replaced)
         await tab.unroute(down)
-        await submit(f"replaces {OTHER}", is_done=True, payee=MISTYPED.lower())
+        await submit("your entries goes to", is_done=True, payee=MISTYPED.lower(), replaces=OTHER)
 
         await tab.route(info, list_no_formats)
-        await submit("is down or too old", payee=OTHER)  # it has the earlier wallet
+        await submit("is down or too old", payee=OTHER, replaces=MISTYPED)  # it has the earlier wallet
         await tab.unroute(info)
-        await submit(f"replaces {OTHER}", is_done=True, payee=MISTYPED.lower())
+        await submit("your entries goes to", is_done=True, payee=MISTYPED.lower(), replaces=OTHER)
 
         await tab.clock.set_system_time(time.time() + 3_600)  # a teammate whose clock is ahead
-        await submit(f"replaces {MISTYPED.lower()}", is_done=True)
+        await submit(f"goes to {WALLET}", is_done=True, replaces=MISTYPED)
         await tab.clock.set_system_time(time.time())
         await submit(WALLET, is_done=True)
-        await submit(f"still pays {WALLET}", payee=OTHER)
+        await submit(f"still pays {WALLET}", payee=OTHER, replaces=WALLET)
 
         await contest.warp((await contest.fetch()).deadline - 7_200)
         await submit("The deadline is near")

@@ -59,7 +59,7 @@ To publish a PyTorch model of yours, follow docs/tutorial.md.
 For a competition on a table, follow docs/guides/first-competition.md. Here is one to try:
 
   zarathustra project init diamonds --data {table} \\
-    --target cut --holdout 0.3 --deadline 15min --prize "5000 USDC"
+    --target cut --holdout 0.4 --deadline 15min --prize "5000 USDC"
 
 Entering a competition is free, through the relayer at {relayer}. An account of yours gets ETH and
 USDC with `zarathustra devnet fund ADDRESS`. An operator of yours can join the first site, as

@@ -1,6 +1,6 @@
 """`python -m devnet.diamonds FOLDER`: the offline part of the demo's competition.
 
-The owner runs `project init --holdout 0.3 --prize "2 ETH"`, which trains the default baseline. The entrants fit models
+The owner runs `project init --holdout 0.4 --prize "2 ETH"`, which trains the default baseline. The entrants fit models
 of three libraries on the public rows, and import them. They beat the baseline with one derived column.
 """
 
@@ -22,6 +22,7 @@ from xgboost import XGBClassifier
 from devnet.diamonds import (
     CHEAT,
     COLUMN,
+    HOLDOUT,
     LIGHTGBM,
     MEMORIZER,
     NETWORK,
@@ -46,7 +47,7 @@ def prepare(work: Path) -> None:
     header, *rows = TABLE.read_text(encoding="utf-8").splitlines(keepends=True)
     (work / TABLE.name).write_text("".join([header, *rows[:-NEW_ROWS]]), encoding="utf-8")
     (work / NEW_ROWS_FILE).write_text("".join([header, *rows[-NEW_ROWS:]]), encoding="utf-8")
-    options = Options(deadline=int(time.time()), holdout=0.3, target=COLUMN, prize=PRIZE)
+    options = Options(deadline=int(time.time()), holdout=HOLDOUT, target=COLUMN, prize=PRIZE)
     artefacts = init_competition(work / PROJECT_FOLDER, work / TABLE.name, options).artefacts
     architecture, public = parse_open_architecture(artefacts.architecture), load(artefacts.data)
     table = cast(RawPreprocessing, parse_preprocessing((work / PROJECT_FOLDER / PREPROCESSING).read_bytes()))

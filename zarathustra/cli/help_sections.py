@@ -85,7 +85,8 @@ OPTIONS: Final[Mapping[str, Sections]] = {
         "A Gymnasium environment as its test": "--env --vec-normalize --episodes --max-steps --sample-actions "
         "--differs-from-training",
         "A competition for your PyTorch model": (
-            "--test --validation --loss --call --class-name --labels --ignore-index --ordered --unproven --hosted-at"
+            "--test --validation --loss --call --class-name --labels --ignore-index --ordered --unproven --hosted-at "
+            "--force"
         ),
         "A competition or a class from your data": "--data --target --deadline --invited --entries --after",
         "Prize": "--prize --guaranteed --full-gain",

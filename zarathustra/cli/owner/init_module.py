@@ -44,6 +44,7 @@ TEST_OPTIONS: Final = (
     "ordered",
     "is_unproven",
     "hosted_at",
+    "force",
 )
 # The options that a competition on a module shares with a continuous project, and with other competitions.
 WITH_TEST: Final = (
@@ -152,7 +153,7 @@ def module_options(command: Callable[..., None]) -> Callable[..., None]:
             "--ordered/--unordered",
             default=None,
             help="With --test: whether its rows are in time order, oldest first. By default they keep their order, "
-            "unless they are sorted by their label. --unordered shuffles them.",
+            "unless they are sorted by their class. --unordered shuffles them.",
         ),
         click.option(
             "--hosted-at",
@@ -165,6 +166,12 @@ def module_options(command: Callable[..., None]) -> Callable[..., None]:
             "is_unproven",
             is_flag=True,
             help="With --test: pay for a gain without a statistical proof. Luck can then win.",
+        ),
+        click.option(
+            "--force",
+            is_flag=True,
+            help="With --test and --after: go on although the module differs from the last round's, or although an "
+            "earlier round's rows are unavailable.",
         ),
     )
     for option in reversed(options):

@@ -48,7 +48,7 @@ def score_baseline(job: Job, rows: Rows, converted: ConvertedModule, metadata: b
     outputs = None if "positions" in evaluator else scoring.run_in_torch(pipeline, fit.hidden)
     evaluator = _complete_evaluator(job, fit, outputs)
     spec = ProjectSpec(architecture=fit.architecture, evaluator=encode_document(evaluator), preprocessing=b"")
-    in_torch, doubts = scoring.score_in_torch(pipeline, spec, test_set.content, fit.hidden, outputs)
+    in_torch, doubts = scoring.score_in_torch(pipeline, spec, test_set.content, fit.hidden, outputs, options)
     options.progress("scoring it as operators will")
     scores = scoring.score_as_operators(spec, converted, test_set.content, in_torch)
 
@@ -79,13 +79,14 @@ def _settle_labels(job: Job, fit: Fit) -> tuple[Fit, Counting]:
         return fit, Counting(fit.evaluator)
     if problem := find_scoring_problem(parse_draft(fit.evaluator), pipeline.to_stored(fit.hidden), outputs=job.width):
         raise Invalid(Reason.BAD_DATA, f"on the hidden rows, {problem}: {MORE_LABELS}")
-    names = job.module_options.classes or ()
-    counting = choose_labels(fit.evaluator, *read_labels(pipeline, fit.hidden), width=job.width, names=names)
+    names, labels = job.module_options.classes or (), read_labels(pipeline, fit.hidden)
+    keeps_rare = job.options.is_class or job.module_options.labels is not None
+    counting = choose_labels(fit.evaluator, *labels, width=job.width, names=names, keeps_rare=keeps_rare)
     return replace(fit, evaluator=counting.evaluator), counting
 
 
 def _measure_muting(job: Job, spec: ProjectSpec, hidden: Arrays, outputs: Array | None) -> tuple[Micro, dict[str, str]]:
-    """Return what never predicting the absent classes gains, which the margin must cover, and the summary's line."""
+    """Return what never predicting absent or rare classes gains, which the margin must cover, and a note on it."""
     (goal,) = spec.evaluator.goals
     if job.options.is_class or not goal.definition.counts_absent_classes:
         return Micro(0), {}
@@ -93,7 +94,7 @@ def _measure_muting(job: Job, spec: ProjectSpec, hidden: Arrays, outputs: Array 
     if mask is None or not (gain := scoring.measure_muting_gain(job.pipeline, goal, hidden, outputs, mask)):
         return Micro(0), {}
     shown = f"{spec.measure.format_gain(gain)} in {spec.measure.name}"
-    return gain, {"absent classes": f"never predicting them gains {shown}, which is added to the margin"}
+    return gain, {"muting": f"never predicting absent or rare classes gains {shown}, which is added to the margin"}
 
 
 def _check_loss(job: Job, rows: Rows) -> list[str]:
@@ -101,7 +102,9 @@ def _check_loss(job: Job, rows: Rows) -> list[str]:
         return []
     # The check swaps the predictions of neighbouring rows, which resemble each other in the owner's order.
     shuffled = select_rows(rows.test, rows.chosen.positions)
-    return scoring.check_loss(job.pipeline, shuffled, is_higher_better=bool(job.module_options.higher_is_better))
+    return scoring.check_loss(
+        job.pipeline, shuffled, job.options, is_higher_better=bool(job.module_options.higher_is_better)
+    )
 
 
 def _complete_evaluator(job: Job, fit: Fit, outputs: Array | None) -> dict[str, Any]:

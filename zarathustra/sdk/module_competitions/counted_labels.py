@@ -21,6 +21,7 @@ from zarathustra.scoring.rows import RowScorer
 from zarathustra.sdk.module_competitions.pipeline import Pipeline
 
 PUBLIC_LIST: Final = "The list of those that count is public"
+MAX_ROW_WEIGHT: Final = 0.05  # in the score; that of the rarer of two classes with RARE_ROWS rows
 
 
 @dataclass(frozen=True)
@@ -94,20 +95,38 @@ def list_defined_labels(goal: Goal, targets: Array, weights: Array | None, width
 
 
 def choose_labels(
-    evaluator: Mapping[str, Any], targets: Array, weights: Array | None, *, width: int, names: Sequence[str]
+    evaluator: Mapping[str, Any],
+    targets: Array,
+    weights: Array | None,
+    *,
+    width: int,
+    names: Sequence[str],
+    keeps_rare: bool,
 ) -> Counting:
-    """Leave out the classes or tags for which the hidden rows do not define the metric, and warn of rare ones."""
+    """Leave out the classes or tags for which the hidden rows do not define the metric, and the rare ones.
+
+    With `keeps_rare`, rare ones count with a warning. Raises Invalid if one that would decide the score must count.
+    """
     (goal,) = parse_draft(evaluator).goals
     if not goal.definition.is_classification:
         return Counting(evaluator)
     count = goal.count_labels(width)
     names = names if len(names) == count else [str(number) for number in range(count)]
-    wanted, counted = goal.labels or range(count), list_defined_labels(goal, targets, weights, width)
-    warnings = _check_rare_labels(goal, _count_deciding_rows(goal, targets, weights, width), counted, names)
-    undefined = [names[number] for number in sorted({*wanted} - {*counted})]
+    wanted, defined = goal.labels or range(count), list_defined_labels(goal, targets, weights, width)
+    all_rows = _count_deciding_rows(goal, targets, weights, width)
+    rows = {number: all_rows[number] for number in defined if all_rows.get(number)}
+    rare = set() if keeps_rare else _choose_rare_labels(goal, rows)
+    counted = [number for number in defined if number not in rare]
+    counted_rows = {names[number]: size for number, size in rows.items() if number not in rare}
+    warnings = _check_rare_labels(goal, counted_rows, may_refuse=not keeps_rare)
+
     notes = {"labels": f"{abbreviate_classes([names[number] for number in counted])} count"} if goal.labels else {}
+    if rare:
+        listed = list_rare_classes({names[number]: rows[number] for number in sorted(rare)})
+        notes["too rare"] = f"{listed} do not count, because luck would decide them. `labels` can list them"
+    undefined = [names[number] for number in sorted({*wanted} - {*defined})]
     if not undefined:
-        return Counting(evaluator, notes, warnings)
+        return Counting(_add_list(evaluator, counted) if rare else evaluator, notes, warnings)
     if len(counted) > MAX_LISTED_LABELS:
         obstacle = f"They cannot be left out, because an evaluator lists at most {MAX_LISTED_LABELS:,} classes"
         warning = f"{describe_absent_classes(undefined, goal.definition)} {obstacle}. Add such rows, or merge classes."
@@ -116,6 +135,13 @@ def choose_labels(
     if goal.labels:
         warnings.append(f"These of your `labels` do not count: {notes['not counted']}.")
     return Counting(_add_list(evaluator, counted), notes, warnings)
+
+
+def _choose_rare_labels(goal: Goal, rows: Mapping[int, int]) -> set[int]:
+    """Return the labels that too few hidden rows have, unless the score would mean something else without them."""
+    rare = {number for number, size in rows.items() if size < RARE_ROWS}
+    remaining, fewest = len(rows) - len(rare), 1 if goal.has_tags else 2
+    return rare if goal.takes_labels and max(fewest, len(rare)) <= remaining <= MAX_LISTED_LABELS else set()
 
 
 def _explain_undefined(goal: Goal, names: Sequence[str]) -> str:
@@ -155,24 +181,34 @@ def _count_deciding_rows(goal: Goal, targets: Array, weights: Array | None, widt
     return {goal.positive_class: by_class[goal.positive_class]} if metric.needs_positive_class else by_class
 
 
-def _check_rare_labels(goal: Goal, rows: Mapping[int, int], counted: Sequence[int], names: Sequence[str]) -> list[str]:
-    """Warn of labels whose few rows the jackknife cannot judge. With 2 or 3, about 2 % of equal models pass a proof."""
-    if not (rare := list_rare_classes({names[number]: rows[number] for number in counted if rows.get(number)})):
+def _check_rare_labels(goal: Goal, rows: Mapping[str, int], *, may_refuse: bool) -> list[str]:
+    """Warn of labels whose few rows the jackknife cannot judge. With 2 or 3, about 2 % of equal models pass a proof.
+
+    With `may_refuse`, raises Invalid(BAD_DATA) if a single row decides too much of the score.
+    """
+    if not (rare := list_rare_classes(rows)):
         return []
     subject = "have these tags, or lack them" if goal.has_tags else "have these classes"
-    remedy = ", or leave them out with `labels=`" if goal.takes_labels else ", or use log-loss"
-    return [
+    remedy = "choose the labels that count with `labels=`" if goal.takes_labels else "use log-loss"
+    finding = (
         f"Fewer than {RARE_ROWS} hidden rows {subject}: {rare}. Each of these rows weighs heavily in "
-        f"{goal.definition.label}, so luck can pass for a gain, and real gains are hard to prove. Add such "
-        f"rows{remedy}."
-    ]
+        f"{goal.definition.label}, so luck can pass for a gain, and real gains are hard to prove. Add such rows, or "
+        f"{remedy}"
+    )
+    heaviest_row = 1 / (len(rows) * min(rows.values()))
+    if may_refuse and heaviest_row > MAX_ROW_WEIGHT:
+        raise Invalid(Reason.BAD_DATA, finding).with_own_remedy()
+    return [f"{finding}."]
 
 
 def build_muting_mask(goal: Goal, targets: Array, weights: Array | None, width: int) -> Array | None:
-    """Return what to add to a row's logits, so that no class is predicted that the hidden rows lack, or else None."""
+    """Return what to add to a row's logits, so that no absent or uncounted rare class is predicted, or else None."""
     by_tag = goal.has_tags
     rows = _count_tag_rows(goal, targets, weights) if by_tag else _count_rows_by_class(goal, targets, weights, width)
-    mask = np.where((rows == 0) & rows.any(axis=0), -np.inf, 0.0)
+    is_muted = (rows == 0) & rows.any(axis=0)
+    if goal.labels and not by_tag:
+        is_muted |= (rows < RARE_ROWS) & ~np.isin(np.arange(len(rows)), goal.labels)
+    mask = np.where(is_muted, -np.inf, 0.0)
     if not mask.any():
         return None
     layout = goal.positions

@@ -11,11 +11,13 @@ from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.datasets.arrays import Arrays, count_rows, select_rows
 from zarathustra.datasets.splits import is_sorted_by_label
+from zarathustra.drafting.findings import refuse_unless_class
 from zarathustra.drafting.options import Options
 from zarathustra.drafting.parts import find_scoring_problem
 from zarathustra.formats.evaluators.evaluator import Evaluator
 from zarathustra.formats.evaluators.goals import MAX_TARGETS, Goal
 from zarathustra.formats.evaluators.holdout import split_blocks
+from zarathustra.formats.preprocessing import Array
 from zarathustra.scoring.rows import RowScorer
 from zarathustra.sdk.module_competitions.counted_labels import parse_draft
 from zarathustra.sdk.module_competitions.overlap import Order, Overlap, count_gap_rows, find_overlap, measure_leak
@@ -28,6 +30,7 @@ from zarathustra.sdk.module_competitions.targets import check_revealing_inputs, 
 
 # Shares of the hidden rows. Chance reaches about 2 %, and dropping a leaderboard costs little.
 MAX_LEADERBOARD_LEAK, MAX_TRAINING_LEAK = 0.05, 0.1
+MIN_CHANGES: Final = 20  # of a label in a random order; with fewer, chance alone can halve them
 AS_GIVEN: Final = (
     "keep their order, which matters: a leaderboard takes the first ones. Pass windows with the oldest first, name the "
     "`group` of rows that belong together, or shuffle independent rows with `ordered=False`"
@@ -40,15 +43,16 @@ IN_ORDER: Final = (
     "not taken as independent: they {}, and stay in time order. For independent rows or groups, pass `ordered=False` "
     "or a `group`"
 )
-IF_IN_TIME: Final = (
-    "If they follow each other in time, pass `ordered=True`. Otherwise a leaderboard can give their targets away, and "
-    "luck can pass for a proven gain."
+DECLARE_ORDER: Final = (
+    "Shuffling a time series would give its targets away on the leaderboard, and let luck pass for a proven gain. Pass "
+    "`ordered=True` (--ordered) if the rows follow each other in time, and else `ordered=False` (--unordered)."
 )
 FEW_PERIODS: Final = "In time order, {} once a short period is left out: add rows, so that the labels vary in several"
 SHUFFLED: Final = (
-    "The test rows overlap, but are shuffled, so luck can pass for a proven gain. Pass them with the oldest first and "
-    "without `ordered=False`, or name the `group` of each series."
+    "The test rows overlap, but are shuffled, so luck can pass for a proven gain. Pass them with the oldest first, or "
+    "name the `group` of each series."
 )
+ACCEPT_SHUFFLING: Final = "To accept that, pass `ordered=False` (--unordered)."
 
 
 @dataclass(frozen=True)
@@ -104,13 +108,12 @@ class _Scoring:
 
 @dataclass(frozen=True)
 class _Arrangement:
-    """Test rows in their final order. `objection` says why they can have no leaderboard, if they cannot."""
+    """Test rows in their final order, with the summary's line about it."""
 
     rows: Arrays
     is_in_order: bool
     note: str
     warnings: Sequence[str] = ()
-    objection: str = ""
 
 
 def divide_rows(
@@ -122,7 +125,10 @@ def divide_rows(
     ordered: bool | None,
     outputs: int,
 ) -> Division:
-    """Set aside a leaderboard unless it would leak or cannot be scored, and warn of hidden targets in public rows."""
+    """Set aside a leaderboard unless it would leak or cannot be scored.
+
+    Raises Invalid(BAD_DATA) if public rows give hidden targets away, or if the rows' order would let luck win.
+    """
     positions = rows.chosen.positions
     is_complete = len(positions) == count_rows(rows.test)
     as_given = rows.test if is_complete else select_rows(rows.test, np.sort(positions))
@@ -134,10 +140,10 @@ def divide_rows(
         note = f"taken as independent between groups by {options.group}. Only rows without a `group` can be `ordered`"
         division = divide(_Arrangement(shuffled, is_in_order=False, note=note))
     elif ordered is None and overlap.order is Order.INDEPENDENT:
-        division = _divide_by_default(scoring, divide, as_given, shuffled)
+        division = _divide_by_default(scoring, divide, as_given, shuffled, options)
     else:
-        division = divide(_arrange(scoring, shuffled, as_given, overlap.order, ordered=ordered))
-    leaks = _check_public_rows(scoring, rows, division.hidden, overlap)
+        division = divide(_arrange(scoring, shuffled, as_given, overlap.order, options, ordered=ordered))
+    leaks = refuse_unless_class(_check_public_rows(scoring, rows, division.hidden, overlap), options)
     # A smooth series follows from its own last values, which is no leak.
     inputs = [name for name in pipeline.inputs if overlap.series is None or name != overlap.series.column]
     leaks += check_revealing_inputs(pipeline, scoring.goal, inputs, rows.public, division.hidden)
@@ -156,21 +162,32 @@ def _choose_scoring(pipeline: Pipeline, evaluator: Mapping[str, Any], test: Arra
 
 
 def _divide_by_default(
-    scoring: _Scoring, divide: Callable[[_Arrangement], Division], as_given: Arrays, shuffled: Arrays
+    scoring: _Scoring, divide: Callable[[_Arrangement], Division], as_given: Arrays, shuffled: Arrays, options: Options
 ) -> Division:
-    """Keep the owner's order, although no overlap was found: scaled windows share no value, but leak just the same."""
+    """Keep the owner's order if that costs nothing, because rows can follow each other in time without overlapping.
+
+    Raises Invalid if the rows would have to be shuffled, but look like a time series.
+    """
     name, goal = scoring.pipeline.targets[0], scoring.goal
     is_numeric = name in list_numeric_targets(scoring.pipeline, goal, as_given)
     if not goal.positions and is_exactly_sorted(as_given[name], is_numeric=is_numeric):
-        trend = f"The test rows are shuffled, because they are sorted by {name}, which may be a trend. {IF_IN_TIME}"
+        trend = [f"The test rows are sorted by {name}, which may be a trend. {DECLARE_ORDER}"] if is_numeric else []
         note = INDEPENDENT.format(f", because they are sorted by {name}")
-        return divide(_Arrangement(shuffled, False, note, [trend] if is_numeric else []))
+        return divide(_Arrangement(shuffled, False, note, refuse_unless_class(trend, options)))
     in_order = divide(_Arrangement(as_given, True, AS_GIVEN))
     at_random = divide(_Arrangement(shuffled, False, INDEPENDENT.format("")))
     if not (cost := _find_cost_of_order(scoring, in_order, at_random)):
         return in_order
-    warning = f"The test rows are shuffled, because in their order {cost}. {IF_IN_TIME}"
-    return replace(at_random, warnings=[warning, *at_random.warnings])
+    runs = [f"The labels of the test rows come in runs, and in their order {cost}. {DECLARE_ORDER}"]
+    warnings = refuse_unless_class(runs, options) if _has_runs(as_given[name], shuffled[name]) else []
+    note = INDEPENDENT.format(f", because in their order {cost}")
+    return divide(_Arrangement(shuffled, False, note, warnings))
+
+
+def _has_runs(as_given: Array, shuffled: Array) -> bool:
+    """Return whether a label or tag changes from row to row less than half as often as in a random order."""
+    given, by_chance = (np.count_nonzero(labels[1:] != labels[:-1], axis=0) for labels in (as_given, shuffled))
+    return bool(np.any((2 * given < by_chance) & (by_chance >= MIN_CHANGES)))
 
 
 def _find_cost_of_order(scoring: _Scoring, in_order: Division, at_random: Division) -> str:
@@ -190,23 +207,28 @@ def _find_cost_of_order(scoring: _Scoring, in_order: Division, at_random: Divisi
 
 
 def _arrange(
-    scoring: _Scoring, shuffled: Arrays, as_given: Arrays, found: Order, *, ordered: bool | None
+    scoring: _Scoring, shuffled: Arrays, as_given: Arrays, found: Order, options: Options, *, ordered: bool | None
 ) -> _Arrangement:
-    """Follow `ordered`, or else keep overlapping rows in time order, so that the proof's blocks are independent."""
+    """Follow `ordered`, or else keep overlapping rows in time order, so that the proof's blocks are independent.
+
+    Raises Invalid if the rows contradict `ordered=True`, or if they cannot be in time order and nothing was declared.
+    """
     if ordered:
+        if found in (Order.NEWEST_FIRST, Order.SHUFFLED):
+            why = f"`ordered=True` (--ordered) means oldest first, but the test rows seem to be {found.value}"
+            raise Invalid(Reason.BAD_DATA, f"{why}: sort them by time")
         if problem := scoring.find_problem(as_given):
             raise Invalid(Reason.BAD_DATA, f"the test rows cannot be scored. {FEW_PERIODS.format(problem)}")
-        contradicts = found in (Order.NEWEST_FIRST, Order.SHUFFLED)
-        objection = f"`ordered=True` means oldest first, but the rows seem to be {found.value}" if contradicts else ""
-        warnings = [SHUFFLED] if found is Order.SHUFFLED else []
-        return _Arrangement(as_given, True, IN_ORDER.format("are declared as ordered"), warnings, objection)
+        return _Arrangement(as_given, True, IN_ORDER.format("are declared as ordered"))
     independent = _Arrangement(shuffled, False, INDEPENDENT.format(""))
-    if found is Order.SHUFFLED or ordered is False:
+    if ordered is False:
         return independent if found is Order.INDEPENDENT else replace(independent, warnings=[SHUFFLED])
+    if found is Order.SHUFFLED:
+        return replace(independent, warnings=refuse_unless_class([f"{SHUFFLED} {ACCEPT_SHUFFLING}"], options))
     oldest_first = as_given if found is Order.OLDEST_FIRST else select_rows(as_given, slice(None, None, -1))
     if problem := scoring.find_problem(oldest_first):
-        warning = "The test rows overlap, but had to be shuffled, so luck can pass for a proven gain."
-        return replace(independent, warnings=[f"{warning} {FEW_PERIODS.format(problem)}."])
+        risk = f"The test rows overlap, so shuffling them lets luck pass for a proven gain. {ACCEPT_SHUFFLING}"
+        return replace(independent, warnings=refuse_unless_class([f"{FEW_PERIODS.format(problem)}. {risk}"], options))
     return _Arrangement(oldest_first, True, IN_ORDER.format(f"overlap, with the {found.value}"))
 
 
@@ -235,7 +257,7 @@ def _set_aside_leaderboard(
     if count_rows(hidden) < max(options.min_hidden_rows, total // 2):
         objection = f"its targets would overlap those of {gap:,} hidden rows, which are too many to leave out"
     else:
-        objection = arranged.objection or _find_objection(scoring, shown, hidden, overlap)
+        objection = _find_objection(scoring, shown, hidden, overlap)
     if objection:
         return _drop_leaderboard(rows, test, objection, count)
     notes = {"gap": f"{gap:,} left out after the leaderboard's rows, whose targets they share"} if gap else {}

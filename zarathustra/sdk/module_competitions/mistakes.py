@@ -6,6 +6,7 @@ from zarathustra.converters.loading import summarize
 from zarathustra.converters.modules.state import compute_checksums, copy_for_evaluation
 from zarathustra.converters.modules.trainability import format_names
 from zarathustra.core.errors import Invalid
+from zarathustra.core.reasons import Reason
 from zarathustra.datasets.arrays import CONVERT_IMAGES, ArraySet, find_random_columns, select_rows
 from zarathustra.sdk.module_competitions.options import ModuleOptions
 from zarathustra.sdk.module_competitions.pipeline import Pipeline
@@ -19,7 +20,10 @@ NO_DECODER_INPUTS: Final = (
 
 
 def check_first_batch(pipeline: Pipeline, training: ArraySet, own: ModuleOptions) -> list[str]:
-    """Run the module once, and return warnings. Raises Invalid if it fails for a cause that its error would hide."""
+    """Run the module once, and return warnings.
+
+    Raises Invalid if it fails for a cause that its error would hide, or if it changes a published buffer.
+    """
     module = copy_for_evaluation(pipeline.module).requires_grad_(False)
     before = _compute_buffer_checksums(module)
     lacks_decoder_inputs = _lacks_decoder_inputs(pipeline)
@@ -33,17 +37,16 @@ def check_first_batch(pipeline: Pipeline, training: ArraySet, own: ModuleOptions
         if lacks_decoder_inputs:
             raise Invalid(error.reason, f"the module {NO_DECODER_INPUTS}. It fails with: {cause}") from error
         return []  # the later steps report it
-    warnings = []
-    if lacks_decoder_inputs and own.call is None:  # BART then decodes its own input
-        warnings.append(f"The module {NO_DECODER_INPUTS}.")
-    if changed := [
-        name for name, checksum in _compute_buffer_checksums(module).items() if before.get(name) != checksum
-    ]:
-        warnings.append(
-            f"The module changes {format_names(changed)} even in evaluation mode. Buffers are published, so one that "
-            "remembers your last test batch would reveal hidden rows. Clear it, or register it with `persistent=False`."
+    after = _compute_buffer_checksums(module)
+    if changed := [name for name, checksum in after.items() if before.get(name) != checksum]:
+        why = (
+            f"the module changes {format_names(changed)} even in evaluation mode. Buffers are published, so one that "
+            "remembers your last test batch would reveal hidden rows. Register it with `persistent=False`, or change "
+            "it only in training"
         )
-    return warnings
+        raise Invalid(Reason.BAD_ARGUMENT, why).with_own_remedy()
+    decodes_own_input = lacks_decoder_inputs and own.call is None  # as BART does
+    return [f"The module {NO_DECODER_INPUTS}."] if decodes_own_input else []
 
 
 def _compute_buffer_checksums(module: Any) -> dict[str, int]:

@@ -18,6 +18,8 @@ MIN_STEPS, MAX_RUN = 4, 8
 SOME, MOST, NEARLY_ALL = 0.05, 0.5, 0.9  # shares of the rows
 MIN_LEAD: Final = 4  # a search must find this many times as much as its control, which measures chance
 MAX_FEATURES: Final = 512  # in a column that is searched for single values
+MAX_SCALED_VALUES: Final = 4_096  # in a row that is searched for scaled windows
+ANGLES: Final = 16  # in a half turn; scaling each column by itself rarely moves an angle to the next one
 
 
 class Order(Enum):
@@ -34,10 +36,13 @@ class Series:
     column: str
     axis: int
     is_reversed: bool = False
+    is_scaled: bool = False  # then windows are compared by their shapes, because they share no values
 
     def read(self, rows: Arrays) -> Array:
         """Return the windows with their latest step last."""
         values = rows[self.column]
+        if self.is_scaled:
+            return _compute_shapes(values, self.axis)
         return np.flip(values, self.axis) if self.is_reversed else _move_padding_to_front(values)
 
 
@@ -73,14 +78,36 @@ def find_overlap(rows: Arrays, inputs: Sequence[str], targets: Sequence[str]) ->
     upper = np.arange(count_rows(rows) - 1)
     if _holds_targets(rows, inputs, targets, upper, upper + 1):
         return Overlap(Order.OLDEST_FIRST, series)
-    is_newest_first = _holds_targets(rows, inputs, targets, upper + 1, upper)
-    return Overlap(Order.NEWEST_FIRST if is_newest_first else Order.INDEPENDENT, series)
+    if _holds_targets(rows, inputs, targets, upper + 1, upper):
+        return Overlap(Order.NEWEST_FIRST, series)
+    return _find_scaled_overlap(rows, inputs) or Overlap(Order.INDEPENDENT, series)
 
 
-def _find_links(rows: Arrays, columns: Sequence[str]) -> _Links | None:
+def _find_scaled_overlap(rows: Arrays, inputs: Sequence[str]) -> Overlap | None:
+    """Search for windows that were normalized one by one, or column by column.
+
+    No value shows which end of such a window is the latest, so rows in either order are taken to be oldest first.
+    """
+    columns = [name for name in inputs if rows[name].dtype.kind == "f" and rows[name][0].size <= MAX_SCALED_VALUES]
+    links = _find_links(rows, [name for name in columns if rows[name].ndim <= 3], is_scaled=True)
+    if links is None or links.share <= MOST:
+        return None
+    is_shuffled = _find_direction(links.earlier, links.later) is Order.SHUFFLED
+    return Overlap(Order.SHUFFLED if is_shuffled else Order.OLDEST_FIRST, links.series)
+
+
+def _compute_shapes(windows: Array, axis: int) -> Array:
+    """Return the rounded angle between each two consecutive changes, which no shift or positive scale alters."""
+    changes = np.moveaxis(np.diff(windows.astype(np.float32, copy=False), axis=axis), axis, 0)
+    angles = np.rint(np.arctan2(changes[1:], changes[:-1]) * (ANGLES / np.pi))
+    return np.moveaxis(angles, 0, axis)
+
+
+def _find_links(rows: Arrays, columns: Sequence[str], *, is_scaled: bool = False) -> _Links | None:
     """Return the links along the axis on which most rows have a successor, unless they are as few as by chance."""
-    axes = [Series(name, axis) for name in columns for axis in range(1, rows[name].ndim)]
-    found = [_link_rows(series, rows) for series in axes if rows[series.column].shape[series.axis] >= MIN_STEPS]
+    axes = [Series(name, axis, is_scaled=is_scaled) for name in columns for axis in range(1, rows[name].ndim)]
+    min_steps = MIN_STEPS + 2 if is_scaled else MIN_STEPS  # an angle takes three values
+    found = [_link_rows(series, rows) for series in axes if rows[series.column].shape[series.axis] >= min_steps]
     return max((links for links in found if links.share >= SOME), key=lambda links: links.share, default=None)
 
 
@@ -168,8 +195,8 @@ def measure_leak(
 
 
 def _measure_continued(series: Series, hidden: Arrays, public: Iterable[Arrays]) -> float:
-    windows = series.read(hidden)
-    parts = (part for part in public if series.column in part and part[series.column].shape[1:] == windows.shape[1:])
+    windows, shape = series.read(hidden), hidden[series.column].shape[1:]
+    parts = (part for part in public if series.column in part and part[series.column].shape[1:] == shape)
     successors = find_successors(windows, _sample_rows(windows), map(series.read, parts), series.axis)
     return float(np.mean(successors != NO_ROW))
 

@@ -19,6 +19,7 @@ from zarathustra.core.reasons import Reason
 from zarathustra.datasets.arrays import count_rows
 from zarathustra.formats.metrics import Metric, get_metric
 from zarathustra.formats.metrics.positions import Positions
+from zarathustra.sdk.competitions.creating.margins import MODULE_SHARE
 from zarathustra.sdk.module_competitions.collating import list_rows
 from zarathustra.sdk.module_competitions.loaders import split_evenly
 from zarathustra.sdk.module_competitions.options import ModuleOptions
@@ -28,9 +29,6 @@ from zarathustra.sdk.module_competitions.sources import CollatedRows, fetch_rows
 COMPARED_ROWS: Final = 512
 BATCH_ROWS: Final = 8  # a language model's logits are large
 CLEAR_CHANGE: Final = 3  # standard errors
-# Shares of the distance from a perfect score. An entry must gain the first one to win.
-NOTABLE_CHANGE: Final = 0.01
-REFUSED_CHANGE: Final = 0.05
 REMEDY: Final = (
     "Your module or its loss counts the padding. Mask it there, and give padded labels the value -100. Or pad every "
     "batch to one fixed length, and train on that"
@@ -85,7 +83,7 @@ class _RowLoss:
 def check_padding(
     pipeline: Pipeline, own: ModuleOptions, metric_name: str | None, layout: Positions | None = None
 ) -> list[str]:
-    """Raise Invalid(BAD_DATA) if padding clearly changes the test rows' loss, and warn of a small change."""
+    """Return a finding if padding clearly changes the test rows' loss by more than an entry must gain to win."""
     if not isinstance(own.test, CollatedRows):
         return []
     metric = None if pipeline.loss is not None else get_metric(str(metric_name))
@@ -102,9 +100,7 @@ def check_padding(
         f"{padded.mean():.3g}, compared with batches of {len(own.test.batches[0])}. {REMEDY}"
     )
     share = abs(changes.mean()) / abs(in_batches.mean() - (own.best or 0))
-    if share > REFUSED_CHANGE:
-        raise Invalid(Reason.BAD_DATA, f"operators need rows of one shape, but {finding}")
-    return [f"Operators need rows of one shape, and {finding}."] if share > NOTABLE_CHANGE else []
+    return [f"Operators need rows of one shape, but {finding}."] if share > MODULE_SHARE else []
 
 
 def _compute_both_losses(source: CollatedRows, loss: _RowLoss) -> tuple[Tensor, Tensor]:

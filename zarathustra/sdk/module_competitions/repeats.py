@@ -8,6 +8,7 @@ from typing import Final
 import numpy as np
 
 from zarathustra.datasets.arrays import Arrays, ArraySet, hash_rows
+from zarathustra.drafting.findings import refuse_unless_class
 from zarathustra.drafting.options import Options
 from zarathustra.formats.preprocessing import Array
 from zarathustra.sdk.module_competitions.splitting import check_groups, choose_test_rows, number_groups
@@ -55,7 +56,7 @@ class RepeatFinder:
         self._found[origin] |= {usual for usual, other in zip(self._test_digests, own, strict=True) if other in found}
 
     def select(self, options: Options) -> Selection:
-        """Choose the test rows that are new so far. Raises Invalid(BAD_DATA) if they are too few."""
+        """Choose the test rows that are new so far. Raises Invalid(BAD_DATA) if too few are, or if a group is not."""
         shared, groups = None, None
         if self._test.groups is not None:
             shared, groups = number_groups(self._shared_groups, self._test.groups)
@@ -70,5 +71,5 @@ class RepeatFinder:
             count = total - len(positions)
             warnings.append(f"{count:,} of the {total:,} test rows are left out as duplicates: {removed}.")
         if options.group:
-            warnings += check_groups(shared, groups, options.group, options.minimums)
+            warnings += refuse_unless_class(check_groups(shared, groups, options.group, options.minimums), options)
         return Selection(positions, groups, warnings)

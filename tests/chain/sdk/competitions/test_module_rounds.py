@@ -12,7 +12,7 @@ from tests.kit.module_competitions import Classifier, build_rows, limit_part_row
 from zarathustra import ModuleRows
 from zarathustra.chain.calls import fetch_head
 from zarathustra.core.competition import Phase
-from zarathustra.core.errors import Invalid
+from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.types import ZERO_ADDRESS
 from zarathustra.datasets.arrays import concatenate_rows, select_rows
 from zarathustra.drafting.options import Options
@@ -81,8 +81,11 @@ async def test_later_rounds_start_from_the_winner_and_hide_no_released_row(marke
             assert "declared as ordered" in draft.notes["test rows"]
 
         module = Saturating()
+        refusal = pytest.raises(Invalid, match=r"pay for that progress again.*`force=True`")
+        with pytest.warns(UserWarning, match="returns other outputs"), refusal:
+            await create(4, after=contest.project_id)
         with pytest.warns(UserWarning, match="returns other outputs"):
-            draft = await create(4, after=contest.project_id)
+            draft = await create(4, after=contest.project_id, force=True)
         assert "you would pay for that progress again" in draft.warnings[0]
 
         # Nobody enters the third round, so its baseline stays, and only its leaderboard's rows have become public.
@@ -142,6 +145,8 @@ async def test_hosted_rows_are_checked_pulled_and_kept_out_of_the_next_round(mar
         assert "from 127.0.0.1. That server sees your IP address." in warnings[0]
         assert f"300 repeat rows of competition {contest.project_id}" in draft.warnings[0]
         next(served.glob("*.hashes")).unlink()
-        draft = await create("third", build_rows(100, 3), test, after=contest.project_id)
+        with pytest.raises(Retry, match=r"are unavailable.*`force=True`"):
+            await create("third", build_rows(100, 3), test, after=contest.project_id)
+        draft = await create("third", build_rows(100, 3), test, after=contest.project_id, force=True)
         assert f"The hosted rows of competition {contest.project_id} are unavailable" in draft.warnings[0]
         assert not list(tmp_path.glob(".unfinished*"))

@@ -233,12 +233,31 @@ def test_tag_that_only_the_training_rows_lack_refuses_nothing(tmp_path):
 
 
 @pytest.mark.parametrize(("labels", "is_warned"), [(None, True), ([1, 2, 3], False)])
-def test_rare_tag_counts_with_a_warning_of_luck_unless_it_is_left_out(tmp_path, labels, is_warned):
+def test_rare_tag_of_a_class_counts_with_a_warning_of_luck_unless_it_is_left_out(tmp_path, labels, is_warned):
     arguments = tag_job("auc", labels=labels)
     arguments["test"][1][:, 0] = np.arange(200) % 40 == 39
     draft = create(tmp_path / "p", **arguments)
     assert read_evaluator(draft)[1] == labels
     assert any("luck" in warning and "`labels=`" in warning for warning in draft.warnings) == is_warned
+
+
+@pytest.mark.parametrize(("labels", "counted"), [(None, [0, 1, 2]), ([0, 1, 2, 3], None)])
+def test_rare_class_counts_for_a_prize_only_if_it_is_listed(tmp_path, labels, counted):
+    arguments = class_job(labels=labels)
+    arguments["test"][1][100::200] = 3
+    draft = create(tmp_path / "p", **arguments)
+    assert read_evaluator(draft)[1] == counted
+    assert any("luck can pass" in warning for warning in draft.warnings) == (counted is None)
+    assert draft.notes.get("too rare", "").startswith("3 (4) do not count") == (counted is not None)
+    assert measure_muting(draft, 3) < draft.prize.min_gain or counted is None
+
+
+def test_rare_class_that_decides_a_binary_metric_is_refused(tmp_path):
+    def build(rows):
+        return draw_tags(rows, (1,), seed=rows)[0], (np.arange(rows) % 150 == 9).astype(np.int64)
+
+    with pytest.raises(Invalid, match=r"Fewer than 10 hidden rows have these classes: 1 \(5\).*use log-loss"):
+        create(tmp_path / "p", data=build(400), test=build(700), module=Shift(1), metric="auc")
 
 
 @pytest.mark.parametrize(

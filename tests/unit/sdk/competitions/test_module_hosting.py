@@ -107,21 +107,23 @@ def test_rows_are_indexed_and_scored_across_files(tmp_path):
 def test_repeats_and_groups_are_found_among_hosted_rows(tmp_path):
     test = concatenate_rows([TEST, select_rows(TRAIN, slice(200))]) | {"site": np.arange(700) + 300}
     validation = select_rows(TRAIN, slice(-40, None))
-    draft = host(tmp_path, data=TRAIN | {"site": np.arange(450)}, test=test, validation=validation, group="site")
+    train = TRAIN | {"site": np.arange(450) % 300}
+    with pytest.raises(Invalid, match="1 groups have both training and test rows"):
+        host(tmp_path, data=change_hosted_row(train, "site", 300), test=test, group="site")
+    draft = host(tmp_path, data=train, test=test, validation=validation, group="site")
     assert [warning.split(",")[0] for warning in draft.warnings] == [
         "40 validation rows repeat training rows",
         "200 of the 700 test rows are left out as duplicates: 200 repeat training rows.",
-        "150 groups have both training and test rows",
     ]
     assert list_rows(load(draft.test_set)) == list_rows(TEST)
 
 
-def test_hidden_targets_in_hosted_windows_get_a_warning(tmp_path):
+def test_hidden_targets_in_hosted_windows_are_refused(tmp_path):
     series = np.random.default_rng(0).normal(size=3_000).astype(np.float32)
     windows = np.lib.stride_tricks.sliding_window_view(series, 12)
     train, test = ({"x": part[:, :8], "y": part[:, 8:]} for part in (windows[::2], windows[1:1_100:2]))
-    draft = host(tmp_path, data=train, test=test, module=nn.Linear(8, 4), metric="rmse")
-    assert draft.warnings[0].startswith("The training rows overlap the hidden ones, and give away about 100%")
+    with pytest.raises(Invalid, match="The training rows overlap the hidden ones, and give away about 100%"):
+        host(tmp_path, data=train, test=test, module=nn.Linear(8, 4), metric="rmse")
 
 
 def test_hosted_labels_are_prepared_like_the_published_ones(tmp_path):

@@ -78,10 +78,12 @@ def test_spellings_of_a_group_stay_together(tmp_path):
     patients = np.arange(1000) % 100
     names = [f"{'pP'[row // 500]}{number}" for row, number in enumerate(patients)]
     train = TRAIN | {"patient": ["P7"] * 300}
-    draft = create(tmp_path / "p", data=train, test=TEST | {"patient": names}, group="patient")
+    with pytest.raises(Invalid, match="1 groups have both training and test rows"):
+        create(tmp_path / "p", data=train, test=TEST | {"patient": names}, group="patient")
+    draft = create(tmp_path / "p", data=TRAIN, test=TEST | {"patient": names}, group="patient")
     by_row = dict(zip(map(bytes, TEST["x"]), patients, strict=True))
     assert len({by_row[bytes(row)] for row in load(draft.test_set)["x"]}) == 75
-    assert draft.warnings[0].startswith("1 groups have both")
+    assert draft.warnings == []
 
 
 def test_informative_module_that_loses_to_a_constant_gets_a_warning(tmp_path):

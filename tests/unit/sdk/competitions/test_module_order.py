@@ -1,6 +1,5 @@
 """A module's test rows keep their order, unless they are sorted by their label or the order would cost something."""
 
-import re
 from hashlib import sha256
 
 import numpy as np
@@ -30,7 +29,7 @@ def assert_shuffled(draft, test, first=SHOWN):
 
 
 def list_order_warnings(draft):
-    return [warning for warning in draft.warnings if "shuffled" in warning]
+    return [warning for warning in draft.warnings if "ordered=" in warning]
 
 
 def mark(*events):
@@ -89,14 +88,19 @@ def test_rows_that_are_sorted_by_class_are_shuffled_without_a_warning(tmp_path, 
     assert list_order_warnings(draft) == []
 
 
-def test_sorted_numbers_are_shuffled_with_a_warning_about_a_trend(tmp_path):
+def test_sorted_numbers_may_be_a_trend_and_need_a_declared_order(tmp_path):
     test = TEST | {"label": np.linspace(2, 0, ROWS)}
     data = build_rows(300, 0) | {"label": np.linspace(0, 2, 300)}
-    draft = create(tmp_path / "p", data=data, test=test, module=nn.Linear(FEATURES, 1), metric="rmse")
-    assert_shuffled(draft, test)
-    (warning,) = list_order_warnings(draft)
-    assert "may be a trend" in warning
-    assert "`ordered=True`" in warning
+    job = {"data": data, "test": test, "module": nn.Linear(FEATURES, 1), "metric": "rmse"}
+    with pytest.raises(Invalid, match=r"may be a trend.*`ordered=True`.*`ordered=False`"):
+        create(tmp_path / "p", **job)
+    assert_shuffled(create(tmp_path / "p", **job, ordered=False), test)
+
+
+def build_job(labels, metric):
+    data = {"x": build_rows(ROWS, 0)["x"], "label": np.random.default_rng(0).permutation(labels)}
+    outputs = labels.shape[1] if labels.ndim == 2 else labels.max() + 1
+    return {"data": data, "test": TEST | {"label": labels}, "module": nn.Linear(FEATURES, outputs), "metric": metric}
 
 
 @pytest.mark.parametrize(
@@ -106,21 +110,28 @@ def test_sorted_numbers_are_shuffled_with_a_warning_about_a_trend(tmp_path):
         (mark((400, 420), (800, 820)), "auc", "there would be no leaderboard: on its rows, the metric is undefined"),
         (mark((100, 120), (800, 803)), "auc", "the metric is undefined"),
         (mark((50, 200)), "accuracy", "there would be no leaderboard: the rows are sorted by their label"),
-        (np.arange(ROWS) % 2 + 2 * mark((10, 11), (90, 91), (200, 201)), "f1", "would lack the class 2"),
         (np.stack([np.arange(ROWS) % 2, mark((510, 520))], axis=1), "auc", "(column|tag) 1"),
     ],
 )
-def test_rows_are_shuffled_if_their_order_would_cost_the_metric_a_label_or_the_leaderboard(
+def test_runs_of_labels_whose_order_would_cost_the_metric_or_the_leaderboard_are_refused(
     tmp_path, labels, metric, cost
 ):
-    test = TEST | {"label": labels}
-    data = {"x": build_rows(ROWS, 0)["x"], "label": np.random.default_rng(0).permutation(labels)}
-    outputs = labels.shape[1] if labels.ndim == 2 else labels.max() + 1
-    draft = create(tmp_path / "p", data=data, test=test, module=nn.Linear(FEATURES, outputs), metric=metric)
-    assert_shuffled(draft, test)
-    (warning,) = list_order_warnings(draft)
-    assert re.search(cost, warning)
-    assert "`ordered=True`" in warning
+    with pytest.raises(Invalid, match=f"come in runs.*{cost}.*`ordered=False`"):
+        create(tmp_path / "p", **build_job(labels, metric))
+
+
+def test_runs_of_labels_are_shuffled_for_a_class_with_a_warning(tmp_path):
+    draft = create(tmp_path / "p", **build_job(mark((505, 525)), "auc"), prize=None, invited=True)
+    assert "and shuffled, because in their order" in draft.notes["test rows"]
+    assert "come in runs" in " ".join(draft.warnings)
+
+
+def test_rows_are_shuffled_without_a_warning_if_chance_has_put_a_class_first(tmp_path):
+    job = build_job(np.arange(ROWS) % 2 + 2 * mark((10, 11), (90, 91), (200, 201)), "f1")
+    draft = create(tmp_path / "p", **job)
+    assert_shuffled(draft, job["test"])
+    assert "would lack the class 2" in draft.notes["test rows"]
+    assert list_order_warnings(draft) == []
 
 
 def test_masks_are_shuffled_if_only_the_first_ones_have_a_class(tmp_path):
@@ -133,4 +144,4 @@ def test_masks_are_shuffled_if_only_the_first_ones_have_a_class(tmp_path):
     test = build_masks(ROWS)
     draft = create(tmp_path / "p", data=build_masks(64), test=test, module=nn.Conv2d(1, 3, 1), metric="miou")
     assert_shuffled(draft, test)
-    assert "would lack the class 2" in list_order_warnings(draft)[0]
+    assert "would lack the class 2" in draft.notes["test rows"]

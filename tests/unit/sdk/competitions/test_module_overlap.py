@@ -57,6 +57,9 @@ def build_texts(random):
     "build",
     [
         build_texts,
+        lambda random: {"x": random.normal(size=(ROWS, HISTORY)).cumsum(axis=1)},
+        lambda random: {"x": np.sin(random.uniform(0, 7, (ROWS, 1)) + np.arange(HISTORY) / 3)},
+        lambda random: {"image": np.pad(random.random((ROWS, 4, 4)), [(0, 0), (3, 3), (3, 3)])},
         lambda random: {"x": random.poisson(0.5, (ROWS, 8))},
         lambda random: {"image": np.pad(random.integers(9, size=(ROWS, 4, 4)), [(0, 0), (3, 3), (3, 3)])},
         lambda random: {"user": np.arange(ROWS) // 20, "item": random.integers(5, size=ROWS)},
@@ -90,10 +93,9 @@ def test_leaderboard_gets_the_oldest_windows_and_no_hidden_target(tmp_path, give
 @pytest.mark.parametrize(
     ("changes", "warning"),
     [
-        ({"test": select_rows(TEST, SHUFFLE)}, "overlap, but are shuffled"),
+        ({"test": select_rows(TEST, SHUFFLE), "ordered": False}, "overlap, but are shuffled"),
         ({"ordered": False}, "would give away about 9"),
         ({"test": TEST | {"day": np.arange(ROWS) // 24}, "group": "day"}, "would give away about"),
-        ({"test": select_rows(TEST, BACKWARDS), "ordered": True}, "seem to be newest first"),
     ],
 )
 def test_leaderboard_that_would_leak_is_dropped_and_its_rows_stay_hidden(tmp_path, changes, warning):
@@ -112,27 +114,47 @@ def test_rows_of_a_dropped_leaderboard_never_exceed_the_operators_budget(tmp_pat
     assert "engine" not in draft.notes
 
 
-def test_hidden_targets_among_the_training_rows_get_a_warning(tmp_path):
-    windows = forecast(2, rows=2 * ROWS)
-    train, test = (select_rows(windows, slice(first, None, 2)) for first in (0, 1))
-    (warning,) = create_forecaster(tmp_path, data=train, test=test).warnings
-    assert warning.startswith("The training rows overlap the hidden ones, and give away about 100%")
-
-
-@pytest.mark.parametrize("axis", [0, 1], ids=["each column", "each window"])
-def test_scaled_windows_keep_their_order_although_no_overlap_is_found(tmp_path, axis):
-    windows = np.hstack([TEST["x"], TEST["y"]])
+def scale(rows, axis):
+    """Normalize windows column by column (axis 0), or one by one (axis 1)."""
+    windows = np.hstack([rows["x"], rows["y"]])
     scaled = (windows - windows.mean(axis, keepdims=True)) / windows.std(axis, keepdims=True)
-    test = {"x": scaled[:, :HISTORY], "y": scaled[:, HISTORY:]}
-    assert find(test).order is Order.INDEPENDENT
-    drafts = [create_forecaster(tmp_path / str(how), test=test, ordered=how) for how in (None, True)]
-    for draft in drafts:
-        shown = unseal_leaderboard(draft.artefacts.leaderboard, draft.leaderboard_labels)
-        np.testing.assert_equal(shown["x"], test["x"][:250])
-        np.testing.assert_equal(load(draft.test_set)["y"], test["y"][250:])
-    assert not np.array_equal(load(drafts[0].artefacts.leaderboard)["x"], test["x"][:250])
-    assert all(part in drafts[0].notes["test rows"] for part in ("order, which matters", "`ordered=False`", "`group`"))
-    assert [draft.artefacts.spec.metadata.dataset.ordered for draft in drafts] == [None, True]
+    return {"x": scaled[:, :HISTORY], "y": scaled[:, HISTORY:]}
+
+
+@pytest.mark.parametrize(
+    ("changes", "message"),
+    [
+        ({"test": select_rows(TEST, SHUFFLE)}, "overlap, but are shuffled.*To accept that, pass `ordered=False`"),
+        ({"test": select_rows(scale(TEST, 0), SHUFFLE)}, "overlap, but are shuffled"),
+        ({"test": select_rows(scale(TEST, 1), SHUFFLE)}, "overlap, but are shuffled"),
+        ({"test": select_rows(TEST, BACKWARDS), "ordered": True}, "seem to be newest first"),
+        ({"test": select_rows(TEST, SHUFFLE), "ordered": True}, "seem to be shuffled"),
+    ],
+)
+def test_overlapping_rows_that_are_not_in_time_order_are_refused(tmp_path, changes, message):
+    with pytest.raises(Invalid, match=message):
+        create_forecaster(tmp_path, **changes)
+    assert not (tmp_path / "p").exists()
+
+
+@pytest.mark.parametrize("prepare", [lambda rows: rows, lambda rows: scale(rows, 1)], ids=["raw", "scaled"])
+def test_hidden_targets_among_the_training_rows_are_refused(tmp_path, prepare):
+    windows = prepare(forecast(2, rows=2 * ROWS))
+    train, test = (select_rows(windows, slice(first, None, 2)) for first in (0, 1))
+    with pytest.raises(Invalid, match=r"The training rows overlap the hidden ones, and give away about (99|100)%"):
+        create_forecaster(tmp_path, data=train, test=test)
+
+
+@pytest.mark.parametrize(("axis", "ordered"), [(0, None), (1, True)], ids=["each column", "each window"])
+def test_scaled_windows_keep_their_order(tmp_path, axis, ordered):
+    test = scale(TEST, axis)
+    assert find(test).order is find(test | {"x": test["x"][:, ::-1]}).order is Order.OLDEST_FIRST
+    draft = create_forecaster(tmp_path, test=test, ordered=ordered)
+    shown = unseal_leaderboard(draft.artefacts.leaderboard, draft.leaderboard_labels)
+    np.testing.assert_equal(shown["x"], test["x"][:250])
+    np.testing.assert_equal(load(draft.test_set)["y"], test["y"][250:])
+    assert not np.array_equal(load(draft.artefacts.leaderboard)["x"], test["x"][:250])
+    assert draft.artefacts.spec.metadata.dataset.ordered is ordered
 
 
 def create_detector(folder, *events, **changes):
@@ -160,9 +182,10 @@ def test_leaderboard_is_dropped_if_the_order_leaves_a_part_without_a_class(tmp_p
     assert cause in " ".join(draft.warnings)
 
 
-def test_single_event_is_shuffled_with_a_warning_unless_the_order_is_declared(tmp_path):
-    with pytest.raises(Invalid, match="once a short period is left out"):
-        create_detector(tmp_path, (505, 525), ordered=True)
-    draft = create_detector(tmp_path, (505, 525))
-    assert "had to be shuffled" in draft.warnings[0]
+def test_single_event_is_refused_unless_shuffling_is_accepted(tmp_path):
+    for ordered in (None, True):
+        with pytest.raises(Invalid, match="once a short period is left out"):
+            create_detector(tmp_path, (505, 525), ordered=ordered)
+    draft = create_detector(tmp_path, (505, 525), ordered=False)
+    assert "overlap, but are shuffled" in draft.warnings[0]
     assert draft.artefacts.leaderboard == b""

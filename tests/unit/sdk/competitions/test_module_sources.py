@@ -269,18 +269,17 @@ def test_padded_labels_must_not_count(is_class_axis_first):
     train, _, own, options = read(TRAIN, TEST[-100:], collate, tagger)
     own = replace(own, call=lambda model, x: model(x).movedim(2, 1 if is_class_axis_first else 2))
     pipeline, layout = build_pipeline(own, train, options), Positions(3, is_class_axis_first)
-    with pytest.raises(Invalid, match="give padded labels the value -100"):
-        check_padding(pipeline, own, "accuracy", layout)
+    assert "give padded labels the value -100" in check_padding(pipeline, own, "accuracy", layout)[0]
     assert check_padding(pipeline, replace(own, ignore_index=2), "log-loss", layout) == []
 
 
-@pytest.mark.parametrize(("cost", "warnings"), [(0.0001, 0), (0.0005, 1)])
-def test_small_change_of_an_own_loss_gets_at_most_a_warning(cost, warnings):
+@pytest.mark.parametrize(("cost", "findings"), [(0.0001, 0), (0.0005, 1)])
+def test_change_of_an_own_loss_counts_from_the_margin_on(cost, findings):
     train, _, own, options = read(TRAIN, TEST[-100:], to_tuple)
     own = ModuleOptions(
         module=own.module, test=own.test, call=lambda _, x: x, loss=lambda x, _: 1 + cost * (x == 0).sum(1)
     )
-    assert len(check_padding(build_pipeline(own, train, options), own, None)) == warnings
+    assert len(check_padding(build_pipeline(own, train, options), own, None)) == findings
 
 
 class Remembering(Classifier):
@@ -304,16 +303,17 @@ def probe(module, rows=None):
     return check_first_batch(build_pipeline(own, train, options), train, own)
 
 
-def test_random_transform_and_a_remembering_buffer_get_warnings(tmp_path):
+def test_random_transform_gets_a_warning_and_a_remembering_buffer_is_refused(tmp_path):
     class Noisy(TensorDataset):
         def __getitem__(self, row):
             x, label = super().__getitem__(row)
             return x + torch.rand(6) / 100, label
 
     train, test = (Noisy(*map(torch.tensor, build_rows(rows, rows).values())) for rows in (40, 500))
-    warnings = " ".join(create(tmp_path / "p", data=train, test=DataLoader(test), module=Remembering()).warnings)
+    warnings = " ".join(create(tmp_path / "p", data=train, test=DataLoader(test)).warnings)
     assert "random transform: x changed" in warnings
-    assert "changes `last` even in evaluation mode" in warnings
+    with pytest.raises(Invalid, match="changes `last` even in evaluation mode"):
+        probe(Remembering())
     assert probe(Remembering(is_persistent=False)) == []
 
 

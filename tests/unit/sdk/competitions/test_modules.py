@@ -110,22 +110,34 @@ def test_scripted_module_is_refused_by_both_kinds_of_project(tmp_path):
         create_continuous(tmp_path / "p", module, torch.zeros(1, 6), evaluator, goal=1e-5, best=0)
 
 
-def test_ignored_index_hides_no_duplicate_and_keeps_its_small_type(tmp_path):
+def test_ignored_index_is_not_published_and_hides_no_duplicate(tmp_path):
     test = concatenate_rows([TEST, TRAIN]) | {"index": np.arange(1300)}
     draft = create(
         tmp_path / "p", data=TRAIN | {"index": np.arange(300)}, test=test, call=lambda model, x, **_: model(x)
     )
-    assert "ignores the column index" in draft.warnings[0]
+    assert draft.notes["not published"] == "index"
+    assert set(load(draft.artefacts.data)) == {"x", "label"}
+    assert "300 repeat training rows" in draft.warnings[0]
+
+
+def test_ignored_argument_hides_no_duplicate_and_keeps_its_small_type(tmp_path):
+    test = concatenate_rows([TEST, TRAIN]) | {"index": np.arange(1300)}
+    draft = create(
+        tmp_path / "p", data=TRAIN | {"index": np.arange(300)}, test=test, call=lambda model, x, index: model(x)
+    )
+    assert "seems to ignore the column index" in draft.warnings[0]
     assert "300 repeat training rows" in draft.warnings[1]
     assert load(load_project(tmp_path / "p").artefacts.data)["index"].dtype == np.uint16
 
 
 def test_loss_needs_a_direction_which_best_implies(tmp_path):
-    options = {"module": Classifier(0), "loss": lambda logits, label: logits.sigmoid()[:, 0] + label}
+    def score(logits, label):
+        return 4 - cross_entropy(logits, label)
+
     with pytest.raises(Invalid, match="your `loss` could return losses or scores"):
-        create(tmp_path / "p", **options, higher_is_better=None)
-    for best, direction in ((0, "lower is better"), (4, "higher is better")):
-        draft = create(tmp_path / f"p{best}", **options, best=best)
+        create(tmp_path / "p", loss=score, higher_is_better=None)
+    for loss, best, direction in ((cross_entropy, 0, "lower is better"), (score, 4, "higher is better")):
+        draft = create(tmp_path / f"p{best}", loss=loss, best=best)
         assert draft.notes["direction"] == direction
         assert (draft.artefacts.spec.measure.factor > 0) == (best == 4)
 
@@ -151,7 +163,7 @@ async def test_own_score_takes_masks_weights_and_several_outputs(tmp_path):
     smoothing = torch.tensor(0.5)
 
     def dice(outputs, mask):
-        found = outputs["logits"].sigmoid()
+        found = (4 * outputs["logits"]).sigmoid()
         return 2 * torch.where(mask, found, 0).sum(1) / (found.sum(1) + mask.sum(1) + smoothing)
 
     rows = with_columns(mask=lambda rows: rows["x"][:, :3] > 0)
@@ -191,12 +203,15 @@ def test_class_is_ranked_on_few_rows(tmp_path):
     [
         ({"proven": False}, "luck can decide"),
         ({"module": Classifier(0)}, "Is it trained"),
-        ({"call": lambda model, x: model(x).softmax(1)}, "look like probabilities"),
-        ({"loss": lambda out, label: out.logsumexp(1) - out.gather(1, label[:, None])[:, 0]}, "always returns 1e+09"),
+        ({"call": lambda model, x: model(x).sigmoid()}, "look like probabilities"),
     ],
 )
 def test_owner_is_warned_of_an_easy_prize(tmp_path, options, warning):
     assert warning in " ".join(create(tmp_path / "p", **options).warnings)
+
+
+def test_softmax_is_harmless_if_only_the_top_class_counts(tmp_path):
+    assert create(tmp_path / "p", call=lambda model, x: model(x).softmax(1), metric="accuracy").warnings == []
 
 
 TEMPERATURE = torch.ones((), requires_grad=True)
@@ -210,6 +225,9 @@ TEMPERATURE = torch.ones((), requires_grad=True)
         ({"metric": None}, "pass a `metric`"),
         ({"best": 0}, "your own `loss`"),
         ({"after": 1}, "needs a network"),
+        ({"force": True}, "only for a next round"),
+        ({"call": lambda model, x: model(x).softmax(1)}, "Remove the softmax"),
+        ({"loss": lambda out, label: out.logsumexp(1) - out.gather(1, label[:, None])[:, 0]}, "always returns 1e.09"),
         ({"test": build_rows(499, 1)}, "at least 500 new rows, but has 499"),
         ({"data": TEST}, "1,000 repeat training rows"),
         ({"data": build_rows(5, 0)}, "at least 32 rows"),

@@ -128,7 +128,7 @@ def advise_on_margin(luck: Luck, measure: Measure, options: Options) -> str:
 def warn_about_lost_guarantee(margin: Micro, measure: Measure) -> str:
     """Say why a module's competition guarantees nothing, although its owner has not asked for that."""
     return (
-        "No part of the prize is guaranteed. To cover the classes that no hidden row has, the margin is "
+        "No part of the prize is guaranteed. To cover the classes that few or no hidden rows have, the margin is "
         f"{measure.format_gain(margin)} in {measure.name}, and the contracts allow a guarantee only up to "
         f"{measure.format_gain(MAX_MARGIN)}. Add test rows of those classes, so that entrants can rely on a payment."
     )

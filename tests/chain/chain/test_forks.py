@@ -14,11 +14,13 @@ from tests.kit.chain.gas import AMSTERDAM, OSAKA
 from tests.kit.chain.geth import GENESIS_TIME, open_geth
 from tests.kit.chain.market import (
     ACCOUNTS,
+    BOND,
     CONTRIBUTOR,
     DEV_KEYS,
     ETHER,
     IMPROVED,
     OWNER,
+    SALT,
     Verdict,
     build_parameters,
     make_params,
@@ -49,6 +51,7 @@ from zarathustra.chain.tokens import fetch_token_balance
 from zarathustra.core import gas_costs as gas
 from zarathustra.core.competition import Choice, Phase
 from zarathustra.core.formatting.amounts import parse_amount
+from zarathustra.formats.sealed_model import hash_key
 from zarathustra.sdk.accounts.credits import withdraw_credit
 from zarathustra.sdk.administration.founding import TEST_FUNDING
 from zarathustra.sdk.audits.disputes import dispute
@@ -242,6 +245,21 @@ async def test_continuous_project_reopens_a_task_pays_a_reward_and_overturns_ano
     await dispute(open_account(market, ACCOUNTS[CONTRIBUTOR]), 1, index)
     await market.center.resolve(task.task_id, is_overturned=True)
     assert await market.reader.fetch_stake_credit(contributor.address) > 0
+
+
+@pytest.mark.parametrize("fork", ["amsterdam", pytest.param("osaka", marks=pytest.mark.slow)])
+async def test_sealed_win_stays_within_its_allowances(market):
+    await market.owner_market.create_project(replace(make_params(), dispute_blocks=5))
+    await market.certify(Verdict())
+    index = await market.contributor_market.commit(1, market.build_commitment(1, "bafksealed"), value=BOND)
+    key = b"k" * 32
+    async with covered_by(market, gas.OFFER):
+        await market.contributor_market.offer(1, index, "bafksealed", SALT, price=1, key_hash=hash_key(key))
+    async with covered_by(market, gas.TASK):
+        await market.certify(IMPROVED)
+        published = await market.task_sender(1).publish_key(1, index, key)
+        await market.rpc.mine_to(published.block_number + 6)
+        assert await market.task_sender(1).release(1, index)
 
 
 @pytest.mark.parametrize("fork", ["amsterdam"])

@@ -54,7 +54,7 @@ async def test_network_is_created_within_its_quote(tmp_path: Path, fork_time: in
     async with chain, HttpRpc([chain.url]) as rpc:
         _, before = await fund_and_create() if fork_time else (0, [])  # at the new prices, the ETH runs out
         quoted, used = await fund_and_create()
-    assert len(before + used) == len(ORDER) + 3  # with the factory, the timelock and Gateways
+    assert len(before + used) == len(ORDER) + 4  # with the factory, the timelock, Gateways and OperatorKeys
     assert sum(used) < quoted < 1.4 * sum(used)
     assert load_network(tmp_path / "ml.example.org/public/network.json").deployment.release is NEWEST
     assert "SCORING_HOURS='1'" in (tmp_path / "ml.example.org/relayer.env").read_text()

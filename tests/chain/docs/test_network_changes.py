@@ -80,7 +80,10 @@ async def test_task_of_a_0_4_0_market_settles_after_the_upgrade_and_so_does_a_ne
         running = await old.owner_market.create_project(make_params())
         write_files(tmp_path, anvil.url, old)
 
-        await follow(read_commands("Upgrade a public network"), old, tmp_path)
+        deploy_market, save_deployment, *admit = read_commands("Upgrade a public network")
+        await follow([deploy_market, save_deployment], old, tmp_path)
+        await open_market(rpc, load_record(tmp_path / "deployment.json")).publish_operator_keys()  # as services do
+        await follow(admit, old, tmp_path)
 
         market = open_market(rpc, load_record(tmp_path / "deployment.json"))
         await market.certify(Verdict())

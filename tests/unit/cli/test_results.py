@@ -70,7 +70,7 @@ def test_changed_role_shows_both_original_and_current_holders() -> None:
 
 def test_every_explained_error_exists_in_a_contract() -> None:
     contracts = [release.load_abi(name) for release in RELEASES for name in release.contracts]
-    contracts += map(abi.load_abi, (abi.EIGENLAYER_ADAPTER, abi.GATEWAYS, abi.DEPLOYMENT_FACTORY))
+    contracts += map(abi.load_abi, (abi.EIGENLAYER_ADAPTER, abi.GATEWAYS, abi.OPERATOR_KEYS, abi.DEPLOYMENT_FACTORY))
     names = {entry.name for contract in contracts for entry in contract.errors.values()}
     assert MEANINGS.keys() - names == {"NotAdapter"}  # FeeVault has no ABI file, because only the adapter calls it
 

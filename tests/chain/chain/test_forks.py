@@ -86,7 +86,7 @@ async def market(fork, release, tmp_path, monkeypatch):
             record = await deploy_earlier(owner, rpc, parameters, chain_id=chain_id, release=release)
         await rpc.mine_to(20)
         opened = open_market(rpc, record)
-        async with covered_by(opened, *[gas.OPERATOR] * 4):
+        async with covered_by(opened, *[gas.OPERATOR, gas.OPERATOR_KEY] * 4):
             await opened.register_operators(is_sealed=False)
         await opened.governance.seal_operator_set()
         yield opened

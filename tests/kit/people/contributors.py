@@ -157,7 +157,10 @@ class Contributors:
         try:
             with person.use_machine() as tickets:
                 await asyncio.wait_for(
-                    command(client if self._has_key else replace(client, derive_salt=None), tickets), PATIENCE_SECONDS
+                    command(
+                        client if self._has_key else replace(client, derive_salt=None, derive_model_key=None), tickets
+                    ),
+                    PATIENCE_SECONDS,
                 )
             ending = "done"
         except TimeoutError:
@@ -186,6 +189,7 @@ class Contributors:
         return Outcome.IMPROVED if gain > 0 else Outcome.WORSE
 
     async def _evaluate(self) -> None:
+        await self._market.owner_market.advance_if_due(self._project)  # as a keeper, for an offer that waited
         if await self._market.tasks.fetch_open_tasks():
             task = await self._market.open_task()
             file = await self._fetch(task.input.challenger_cid)

@@ -68,7 +68,7 @@ def test_contributor_who_improves_on_the_pulled_champion_loses_at_most_one_fee(n
 
 
 @pytest.mark.parametrize(
-    ("options", "seed", "breach"), [({"force": True}, 1, "has lost"), ({"has_key": False}, 2, "a second bond")]
+    ("options", "seed", "breach"), [({"force": True}, 1, "has lost"), ({"has_key": False}, 6, "a second bond")]
 )
 def test_contributor_without_either_protection_loses_more(
     network: Network, options: dict, seed: int, breach: str

@@ -9,7 +9,7 @@ from zarathustra.core.project import Project
 from zarathustra.core.types import Address
 
 
-def recompute_credits(project: Project, facts: Sequence[Any], *, is_capped: bool) -> Counter[Address]:
+def recompute_credits(project: Project, facts: Sequence[Any], *, is_capped: bool, is_sealed: bool) -> Counter[Address]:
     """Check each outcome and reward among a project's events, and return what its owner and contributors are owed."""
     terms, owed, paid = project.params, Counter[Address](), 0
     authors = {fact.index: fact.contributor for fact in facts if isinstance(fact, SubmissionCommitted)}
@@ -26,7 +26,7 @@ def recompute_credits(project: Project, facts: Sequence[Any], *, is_capped: bool
             outcome, refund = "IMPROVED", terms.bond
             owed[project.owner] -= reward + terms.fee
         elif verdict.gain_lower_bound < terms.min_gain and upper_bound < -terms.worse_tolerance:
-            outcome, refund, reward = "WORSE", 0, 0
+            outcome, refund, reward = "WORSE", terms.bond - terms.fee if is_sealed else 0, 0
         else:
             outcome, refund, reward = "NOT_IMPROVED", terms.bond - terms.fee, 0
         assert (verdict.outcome.name, rewards.get(verdict.index, 0)) == (outcome, reward), verdict

@@ -154,7 +154,7 @@ class Upgrade:
         project, step = _connect("cheat").project(NEW), 1
         min_gain = self._fetch_project(NEW).params.min_gain
         for _ in range(MAX_CYCLE):
-            submission = project.submit(cubic.plant_failure(step), wait=True, force=True)
+            submission = project.submit(cubic.plant_failure(step), wait=True, force=True, min_reward=0)
             verdict = self._list_facts(SubmissionSettled, NEW)[-1]
             if verdict.outcome is Outcome.IMPROVED:
                 step += 1
@@ -208,7 +208,10 @@ class Upgrade:
             if self._fetch_project(number).pool_free:  # unless the keeper has returned it
                 _connect("owner").project(number).reclaim_escrow()
             owed += recompute_credits(
-                self._fetch_project(number), self._list_facts(object, number), is_capped=number == NEW
+                self._fetch_project(number),
+                self._list_facts(object, number),
+                is_capped=number == NEW,
+                is_sealed=number == NEW,
             )
         for role in TRADERS:
             _connect(role).withdraw()
@@ -219,7 +222,8 @@ class Upgrade:
         earned = 0
         for verdict in verdicts:  # the administrator is both the only operator's owner and the treasury
             terms = self._fetch_project(verdict.project_id).params
-            earned += terms.bond if verdict.outcome is Outcome.WORSE else terms.fee
+            loses_bond = verdict.outcome is Outcome.WORSE and verdict.project_id != NEW
+            earned += terms.bond if loses_bond else terms.fee
         assert self._sum_up(Credited, read_address(self.private.administrator_key)) == earned
         return "\n".join(map(str, self._list_facts(RewardPaid)))
 

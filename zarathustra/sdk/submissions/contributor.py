@@ -124,7 +124,7 @@ async def save_or_reuse_ticket(
     for path, ticket in found:
         if attempts.pending is None:
             is_going_on = path not in known or tickets.find_parameters(ticket) is not None
-            is_reusable = is_going_on or await is_unfinished(client.reader, ticket)
+            is_reusable = is_going_on or not await _is_final(client.reader, ticket)
         else:
             is_reusable = await find_submission(client.reader, ticket) == attempts.pending
         if is_reusable:
@@ -203,6 +203,13 @@ async def is_unfinished(reader: Reader, ticket: Ticket) -> bool:
     if index is None:
         return True
     return (await reader.market.fetch_stored_submission(ticket.project_id, index)).status is SubmissionStatus.COMMITTED
+
+
+async def _is_final(reader: Reader, ticket: Ticket) -> bool:
+    index = await find_submission(reader, ticket)
+    if index is None:
+        return False
+    return (await reader.market.fetch_stored_submission(ticket.project_id, index)).status is SubmissionStatus.FINAL
 
 
 async def commit(client: Client, ticket: Ticket, payment: Payment | None = None) -> SubmissionIndex:

@@ -265,7 +265,8 @@ async def test_wallets_ticket_and_the_model_continue_on_another_machine(trainer)
 
     with pytest.raises(Invalid, match="submit its file again"):
         await trainer.resume(index)
-    entered = await trainer.submit(score=never_score)
+    (await trainer.submit(score=never_score)).end(trainer.tickets, is_final=False)
+    entered = await trainer.submit(score=never_score)  # the offer is pending, so this pays no second bond
 
     assert (entered.ticket, await trainer.count_bonds(), stat.S_IMODE(path.stat().st_mode)) == (ticket, 1, 0o600)
     assert open_model(await trainer.download(), ticket.key) == MODEL

@@ -9,9 +9,7 @@ import asyncio
 import gc
 import json
 import re
-import statistics
 import time
-from collections import defaultdict
 from collections.abc import AsyncIterator, Awaitable
 from contextlib import AsyncExitStack, asynccontextmanager
 from dataclasses import dataclass, field, replace
@@ -67,27 +65,25 @@ from zarathustra.wire.evaluator import EvaluateRequest, EvaluateResult
 T = TypeVar("T")
 
 PROJECT: Final = ProjectId(1)
-ROUNDS: Final = 3
 EVALUATOR: Final = b"SAMPLES = 8\nCALLS = 1\ndef evaluate(model, rng):\n    return model([[1.0]]).mean()\n"
 SUBMIT, EVALUATE, DOWNLOAD = STEPS = ("client: submit", "operator: load a task", "client: download a champion")
 
 
 @dataclass
 class Costs:
-    """Each step's CPU seconds and additional peak bytes, for every round."""
+    """Each step's CPU seconds and additional peak bytes, the last time that it ran."""
 
-    rounds: defaultdict[str, list[tuple[float, int]]] = field(default_factory=lambda: defaultdict(list))
+    steps: dict[str, tuple[float, int]] = field(default_factory=dict)
 
     async def measure(self, step: str, work: Awaitable[T]) -> T:
         reset_peak()
         resident, started = read_peak_bytes(), time.process_time()
         result = await work
-        self.rounds[step].append((time.process_time() - started, read_peak_bytes() - resident))
+        self.steps[step] = time.process_time() - started, read_peak_bytes() - resident
         return result
 
     def describe(self, step: str) -> str:
-        """Return the medians. The first round is left out: it imports code, and its champion is the tiny baseline."""
-        seconds, peak = map(statistics.median, zip(*self.rounds[step][1:], strict=True))
+        seconds, peak = self.steps[step]
         return f"{seconds:5.2f} s {peak / 1e6:4.0f} MB"
 
 
@@ -106,15 +102,16 @@ class World:
 def main(megabytes: int) -> None:
     configure_logging("benchmark", level="ERROR")
     plain, sealed = (asyncio.run(run(megabytes * 10**6, is_sealed=is_sealed)) for is_sealed in (False, True))
-    print(f"{megabytes} MB, median of {ROUNDS}: CPU time and additional peak memory")
+    print(f"{megabytes} MB: CPU time and additional peak memory")
     for step in STEPS:
         print(f"{step:<28} plain {plain.describe(step)}    sealed {sealed.describe(step)}")
 
 
 async def run(size: int, *, is_sealed: bool) -> Costs:
+    """Return the costs of a second win. The first one imports code, and its champion is the tiny baseline."""
     costs, champion = Costs(), build_stump(1)
     async with open_world(champion, max_bytes=size + 10**6, is_sealed=is_sealed) as world:
-        for number in range(ROUNDS + 1):
+        for number in range(2):
             model = build_large_model(size, seed=number)
             await win(world, costs, champion, model)
             champion = model

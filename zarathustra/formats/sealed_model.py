@@ -9,11 +9,11 @@ import struct
 from collections.abc import Awaitable, Callable
 from dataclasses import dataclass
 from hashlib import sha256
-from io import BytesIO
 from typing import Final
 
-from nacl._sodium import ffi, lib  # the wrappers in `nacl.bindings` would copy a model twice more
 from nacl.bindings import crypto_aead_xchacha20poly1305_ietf_ABYTES as TAG_BYTES
+from nacl.bindings import crypto_aead_xchacha20poly1305_ietf_decrypt as decrypt
+from nacl.bindings import crypto_aead_xchacha20poly1305_ietf_encrypt as encrypt
 from nacl.exceptions import CryptoError
 from nacl.public import PrivateKey
 
@@ -75,13 +75,7 @@ def hash_key(key: bytes) -> bytes:
 def seal_model(model: bytes, key: bytes, seller: Seller, recipients: Recipients) -> bytes:
     """Encrypt a model. The same arguments give the same file. Never use `key` for another model or seller."""
     header = _build_header(key, seller, recipients)
-    label, file = header[: _LABEL.size], BytesIO(bytes(len(header) + len(model) + TAG_BYTES))
-    file.write(header)
-    with ffi.from_buffer(file.getbuffer()[len(header) :]) as body:
-        lib.crypto_aead_xchacha20poly1305_ietf_encrypt(
-            body, ffi.NULL, model, len(model), label, len(label), ffi.NULL, NONCE, key
-        )
-    return file.getvalue()  # the same memory, once no view of it is left
+    return header + encrypt(model, header[: _LABEL.size], NONCE, key)
 
 
 def is_sealed(file: bytes) -> bool:
@@ -136,7 +130,7 @@ def open_model(file: bytes, key: bytes) -> bytes:
     header = read_header(file)
     try:
         if file.startswith(_build_header(key, header.seller, header.recipients)):
-            return _decrypt(memoryview(file)[header.size :], file[: _LABEL.size], key)
+            return decrypt(file[header.size :], file[: _LABEL.size], NONCE, key)
     except (CryptoError, Invalid) as error:
         raise _build_damage_error() from error
     raise _build_damage_error()
@@ -170,18 +164,6 @@ class StreamOpener:
             self._cipher.verify(self._tag)
         except ValueError as error:
             raise _build_damage_error() from error
-
-
-def _decrypt(body: memoryview, label: bytes, key: bytes) -> bytes:
-    """Return the plaintext of a body of at least `TAG_BYTES`, under a key of `KEY_BYTES`. Raises Invalid(BAD_SEAL)."""
-    model = BytesIO(bytes(len(body) - TAG_BYTES))
-    with ffi.from_buffer(model.getbuffer()) as output:
-        status = lib.crypto_aead_xchacha20poly1305_ietf_decrypt(
-            output, ffi.NULL, ffi.NULL, ffi.from_buffer(body), len(body), label, len(label), NONCE, key
-        )
-    if status != 0:
-        raise _build_damage_error()
-    return model.getvalue()
 
 
 def _build_header(key: bytes, seller: Seller, recipients: Recipients) -> bytes:

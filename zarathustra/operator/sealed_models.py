@@ -23,7 +23,7 @@ from zarathustra.store.unixfs import compute_cid
 from zarathustra.wire.evaluator import MIN_CACHED_BYTES
 
 MAX_REMEMBERED_MODELS: Final = 1_024  # anybody can submit files; a forgotten one is decrypted again
-OPENING_COPIES: Final = 1  # a file is in memory beside its model while it is decrypted
+OPENING_COPIES: Final = 3  # of a file, which are in memory beside it while it is decrypted
 
 
 class SealReader(Protocol):

@@ -162,7 +162,10 @@ async def up(
     ):
         if adds_market:
             with progress.step(f"A market with contracts {NEWEST.name}"):
-                await add_market(directory, devnet.chain.url)
+                try:
+                    await add_market(directory, devnet.chain.url)
+                except Invalid as error:  # operators who joined later need a running chain to publish their keys
+                    raise ChainError(f"{error.message}. Meanwhile, start the network without --add-market") from error
             devnet.network = load_network(devnet.network_file)
         await start_services(devnet, progress, specs(devnet))
         if monitoring:

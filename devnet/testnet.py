@@ -64,6 +64,10 @@ LASTING_PERIODS: Final = {
 }
 START_OVER: Final = link_pages("see docs/guides/test-networks.md#start-over")
 LOST_CHAIN: Final = f"the chain no longer has this network's contracts: {START_OVER}"
+WITHOUT_MARKET: Final = (
+    "The network's own services wait for the market. To run them meanwhile, start again with an empty ADD_MARKET "
+    "(testnet.addMarket in Helm)"
+)
 NO_GATEWAYS: Final = f"an earlier release founded this network, and its sites cannot find each other: {START_OVER}"
 
 
@@ -158,9 +162,11 @@ async def run(parts: Parts, directory: Path, release: str | None, *, network_con
         if parts.market:
             try:
                 await add_requested_market(parts, directory, cluster)
-            except Invalid:  # operators who joined later need the address of OperatorKeys to publish their keys
+            except (
+                Invalid
+            ) as error:  # operators who joined later need the address of OperatorKeys to publish their keys
                 await update_network_files(replace(parts, market=""), directory, cluster, network_config)
-                raise
+                raise Invalid(error.reason, f"{error.message}. {WITHOUT_MARKET}") from error
         await update_network_files(parts, directory, cluster, network_config)
     get_logger().info("The network was founded before" if is_founded else "The network is founded")
 

@@ -162,7 +162,7 @@ async def run_cell(code: str, names: dict[str, object]) -> str:
 
 def write_files(count: int) -> None:
     """Write the owner's files and solution, its own predictions, and a contributor's better ones."""
-    random = np.random.default_rng(0)
+    random = np.random.default_rng(count)  # a host cannot hide rows that it has released before
     rows = pd.DataFrame({"id": range(count), "hour": random.normal(size=count), "wind": random.normal(size=count)})
     Path("files").mkdir()
     rows.to_csv("files/test.csv", index=False)

@@ -1,6 +1,8 @@
 """End-to-end test of a site that runs the previous release, from git, beside one that runs this release."""
 
 import asyncio
+import os
+import sys
 from dataclasses import replace
 from pathlib import Path
 
@@ -9,7 +11,8 @@ from rich.console import Console
 
 from devnet.accounts import open_account
 from devnet.example import load_artefacts, shorten_evaluation
-from devnet.network import Devnet, SpecBuilder, run_devnet
+from devnet.network import Devnet, SpecBuilder, start_services
+from devnet.resume import keep_devnet
 from devnet.running.processes import ProcessSpec
 from devnet.running.progress import Progress
 from tests.kit.released_code import LAST_RELEASE, extract_runnable_release
@@ -26,15 +29,27 @@ from zarathustra.sdk.publishing.owner import publish_project
 COLLECT_BLOCKS = 30  # an aggregator waits this long for the third vote, and no longer once it has arrived
 MAX_TASKS = 25  # the new operator performs none of them once in 25,000 runs
 TASK_SECONDS = 300.0
+FOUNDING = """
+import asyncio, pathlib, sys
+from rich.console import Console
+from devnet.resume import keep_devnet
+from devnet.running.progress import Progress
+
+async def found():
+    async with keep_devnet(pathlib.Path(sys.argv[1]), Progress(Console()), chain_name=None, site_count=2):
+        pass
+
+asyncio.run(found())
+"""
 
 
 @pytest.mark.slow
 async def test_old_and_new_operators_sign_one_certificate(tmp_path: Path) -> None:
     code = extract_runnable_release(LAST_RELEASE, tmp_path / "release")
-    (tmp_path / "network").mkdir()
-    async with run_devnet(
-        tmp_path / "network", Progress(Console()), site_count=2, choose_specs=lambda one: choose_specs(one, code)
-    ) as devnet:
+    folder, progress = tmp_path / "network", Progress(Console())
+    await found_network(folder, code)
+    async with keep_devnet(folder, progress, chain_name=None, site_count=2) as devnet:
+        await start_services(devnet, progress, choose_specs(devnet, code))
         new = devnet.operators[0].operator_id
         certificates: list[CertificateIssued] = []
         for _ in range(MAX_TASKS):
@@ -47,6 +62,14 @@ async def test_old_and_new_operators_sign_one_certificate(tmp_path: Path) -> Non
         assert {one.proposal.evaluation.performer == new for one in certificates} == {True, False}
         assert {(one.approved, one.bitmap) for one in certificates} == {(True, 0b111)}
         assert [one.spec.name for one in devnet.supervisor.processes if one.restarts] == []
+
+
+async def found_network(folder: Path, code: Path) -> None:
+    """Found a network with the release in `code`, which cannot read the deployment file of later contracts."""
+    folder.mkdir()  # noqa: ASYNC240  # nothing else runs
+    environment = os.environ | {"PYTHONPATH": str(code), "PYTHONSAFEPATH": "1"}
+    founding = await asyncio.create_subprocess_exec(sys.executable, "-c", FOUNDING, folder, env=environment)
+    assert await founding.wait() == 0
 
 
 def choose_specs(devnet: Devnet, code: Path) -> list[ProcessSpec]:

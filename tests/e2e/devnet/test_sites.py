@@ -1,9 +1,10 @@
 """End-to-end tests of three full sites, each with its own evaluator and nginx with TLS. The last test breaks them."""
 
 import asyncio
+import base64
 import shutil
 from collections.abc import AsyncIterator, Sequence
-from contextlib import AsyncExitStack
+from contextlib import AsyncExitStack, suppress
 from dataclasses import replace
 from pathlib import Path
 
@@ -28,17 +29,23 @@ from devnet.running.processes import ProcessSpec
 from devnet.running.progress import Progress
 from devnet.separate import separate_evaluators
 from devnet.sites import Site
+from devnet.submitting import submit
 from tests.kit.chain.time_travel import skip_to_the_first_turn
 from tests.kit.nginx import find_nginx, serve_nginx
 from tests.kit.scoring.artefacts import PYTHON_EVALUATOR
 from tests.kit.signing.certificates import make_certificates
+from tests.kit.simnet.projects import ARTEFACTS
 from tests.kit.table_competitions import create
 from zarathustra.chain.calls import fetch_head
 from zarathustra.converters import import_model
 from zarathustra.core.competition import Phase, Stage
 from zarathustra.core.events import OperatorJailed, OperatorSlashed, TaskRejected
+from zarathustra.core.outcomes import Outcome
+from zarathustra.core.sealing import Seller
 from zarathustra.core.types import ZERO_ADDRESS, Address
+from zarathustra.drafting.baselines.networks import build_random_parameters
 from zarathustra.drafting.tensors import INPUT, TARGET
+from zarathustra.formats.sealed_model import MAX_OVERHEAD_BYTES, hash_key, open_model
 from zarathustra.sdk.accounts.gasless import withdraw_to
 from zarathustra.sdk.audits.verdicts import check_evidence, collect_evidence
 from zarathustra.sdk.competitions.entrant.entering import Entrant
@@ -46,7 +53,7 @@ from zarathustra.sdk.competitions.entrant.registration import EntryOptions, ente
 from zarathustra.sdk.competitions.host.hosting import release_test_set
 from zarathustra.sdk.inference.loading import fetch_predictor
 from zarathustra.sdk.network.client import open_client, open_reader
-from zarathustra.sdk.network.polling import wait_for_project_open, wait_for_time
+from zarathustra.sdk.network.polling import wait_for_outcome, wait_for_project_open, wait_for_time
 from zarathustra.sdk.publishing.flow import share_labels
 from zarathustra.sdk.publishing.folders import load_project
 from zarathustra.sdk.publishing.owner import publish_project
@@ -61,6 +68,7 @@ PERIOD_SECONDS = 3_600  # of registration, claims and each turn; longer than any
 # This evaluator's losses depend on NumPy's memory address, so they differ between processes.
 NONDETERMINISTIC = PYTHON_EVALUATOR.replace(b"[:, 0]", b"[:, 0] + (id(np) >> 12) % 9973 / 9973")
 WALLET = Address(bytes(range(20)))
+KAFKA_INDEXES = (".index", ".timeindex")  # gigabytes of sparse files, which hold only offsets
 
 
 @pytest_asyncio.fixture(scope="module", loop_scope="module")
@@ -118,6 +126,30 @@ async def test_nondeterministic_evaluator_makes_attesters_abstain_and_nobody_is_
     assert not any(isinstance(event.fact, TaskRejected | OperatorSlashed | OperatorJailed) for event in events)
 
 
+async def test_sealed_miss_is_scored_in_the_sandbox_and_no_site_keeps_its_weights_or_key(devnet: Devnet) -> None:
+    model = build_random_parameters(ARTEFACTS.architecture, seed=3, scale=3.0)
+    async with open_account(devnet) as client, asyncio.timeout(RUN_SECONDS):
+        reader, artefacts = client.reader, replace(ARTEFACTS, evaluator=PYTHON_EVALUATOR)
+        project_id = await publish_project(client, artefacts, replace(TERMS, attempt_blocks=60, rounds=16))
+        await wait_for_project_open(reader, project_id)
+        index = await submit(client, project_id, model)
+        submission = await wait_for_outcome(reader, project_id, index)
+
+        assert submission.outcome is Outcome.WORSE
+        assert await reader.market.fetch_credit(client.address, ZERO_ADDRESS) == TERMS.bond - TERMS.fee
+        seller = Seller(reader.deployment.get_market(project_id).address, project_id, client.address)
+        key = client.derive_model_key(reader.deployment.chain_id, seller, model)
+        offer = await reader.market.fetch_offer(project_id, index)
+        assert (offer.key_hash, offer.key) == (hash_key(key), None)
+        sealed = await reader.artefacts.fetch(submission.parameters_cid, max_bytes=len(model) + MAX_OVERHEAD_BYTES)
+        assert open_model(sealed, key) == model
+
+    weights = max(load(model).values(), key=np.size).tobytes()
+    with_sealed_file, with_secrets = await asyncio.to_thread(search_files, devnet.directory, [sealed], [weights, key])
+    assert len({path.parts[0] for path in with_sealed_file if path.parts[0].startswith("store-")}) >= 2  # a quorum
+    assert with_secrets == []
+
+
 async def test_free_entrant_is_paid_and_the_winner_predicts_although_every_site_fails(
     plan: Plan, devnet: Devnet, tmp_path: Path
 ) -> None:
@@ -166,6 +198,27 @@ async def test_free_entrant_is_paid_and_the_winner_predicts_although_every_site_
             assert len((await fetch_predictor(reader, project_id)).predict(plan.new_rows).values) > 0
             winner = (await reader.market.fetch_stored_project(project_id)).champion_index
             assert not any(check_evidence(await collect_evidence(reader, project_id, winner)).values())
+
+
+def search_files(folder: Path, *queries: Sequence[bytes]) -> list[list[Path]]:
+    """Return, for each query, the files under a folder that contain any of its values in a usual encoding."""
+    patterns = [[spelling for value in query for spelling in spell_out(value)] for query in queries]
+    found: list[list[Path]] = [[] for _ in queries]
+    for path in folder.rglob("*"):
+        if path.is_file() and path.suffix not in KAFKA_INDEXES:
+            with suppress(FileNotFoundError):  # the services are running
+                content = path.read_bytes()
+                for spellings, paths in zip(patterns, found, strict=True):
+                    if any(spelling in content for spelling in spellings):
+                        paths.append(path.relative_to(folder))
+    return found
+
+
+def spell_out(value: bytes) -> list[bytes]:
+    """Return a value's last bytes as they are, in hex, as Python prints them, and in base64 at each alignment."""
+    tail = value[-24:]
+    in_base64 = [base64.b64encode(tail[shift : shift + 21]) for shift in range(3)]
+    return [tail, tail.hex().encode(), repr(tail)[2:-1].encode(), *in_base64]
 
 
 async def start(devnet: Devnet, specs: Sequence[ProcessSpec]) -> None:

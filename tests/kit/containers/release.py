@@ -55,12 +55,12 @@ class Release:
         text = kubectl("get", "configmap", f"{NAME}-deployment", r"--output=jsonpath={.data.network\.json}")
         return replace(parse_network_file(text, ROOT).network, rpc_urls=(self.chain_url,), ipfs_api_url=self.store_url)
 
-    async def pay_during(self, disruption: Callable[[], object]) -> None:
-        """Submit a model and keep opening tasks while `disruption` runs.
+    async def pay_during(self, disruption: Callable[[], object], *, network: Network | None = None) -> ProjectId:
+        """Submit a model to a new project, keep opening tasks while `disruption` runs, and return that project.
 
-        Assert that it is paid and the audit passes.
+        Assert that the model is paid and the audit passes. `network` replaces the current network file.
         """
-        network = self.read_network()
+        network = network or self.read_network()
         async with asyncio.timeout(3 * DEADLINE_S):
             project_id = await _publish(network)
             await self.wait_until_settled()
@@ -76,6 +76,7 @@ class Release:
                 await collect_reward(contributor, project_id, index)
                 assert await contributor.reader.market.fetch_balance(contributor.address) > before
         self.audit()
+        return project_id
 
     async def wait_until_settled(self) -> None:
         """Wait until the baseline of every project is evaluated."""

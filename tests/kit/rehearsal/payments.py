@@ -4,7 +4,7 @@ from collections import Counter
 from collections.abc import Sequence
 from typing import Any
 
-from zarathustra.core.events import RewardPaid, SubmissionCommitted, SubmissionSettled
+from zarathustra.core.events import KeyPublished, RewardPaid, SubmissionCommitted, SubmissionOffered, SubmissionSettled
 from zarathustra.core.project import Project
 from zarathustra.core.types import Address
 
@@ -15,6 +15,9 @@ def recompute_credits(project: Project, facts: Sequence[Any], *, is_capped: bool
     authors = {fact.index: fact.contributor for fact in facts if isinstance(fact, SubmissionCommitted)}
     rewards = {fact.index: fact.amount for fact in facts if isinstance(fact, RewardPaid)}
     baseline, *verdicts = (fact for fact in facts if isinstance(fact, SubmissionSettled))
+    prices = {fact.index: fact.price for fact in facts if isinstance(fact, SubmissionOffered)}
+    published = {fact.index for fact in facts if isinstance(fact, KeyPublished)}
+    assert published == (rewards.keys() if is_sealed else set())
     owed[project.owner] = terms.pool + terms.budget - terms.fee
     for verdict in verdicts:
         reward = min(terms.reward_rate * verdict.gain_lower_bound, terms.max_reward)
@@ -22,7 +25,8 @@ def recompute_credits(project: Project, facts: Sequence[Any], *, is_capped: bool
             progress = verdict.challenger_score - baseline.challenger_score
             reward = min(reward, terms.reward_rate * progress + terms.max_reward // 10 - paid)
         upper_bound = 2 * (verdict.challenger_score - verdict.champion_score) - verdict.gain_lower_bound
-        if reward >= terms.reward_rate * terms.min_gain:
+        price = prices[verdict.index] if is_sealed else 0
+        if reward >= max(terms.reward_rate * terms.min_gain, price):
             outcome, refund = "IMPROVED", terms.bond
             owed[project.owner] -= reward + terms.fee
         elif verdict.gain_lower_bound < terms.min_gain and upper_bound < -terms.worse_tolerance:

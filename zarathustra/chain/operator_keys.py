@@ -45,7 +45,8 @@ class OperatorKeysReader:
     async def fetch_were_recipients(self, recipients: Recipients, offered_at: BlockNumber) -> bool:
         """Return whether untrusted `recipients` were the chain's list recently enough for an offer in that block.
 
-        This needs neither logs nor old state. Raises Retry(STALE_HEAD) if the node does not have the block yet.
+        An outdated list must also have had a quorum in that block. This needs neither logs nor old state. Raises
+        Retry(STALE_HEAD) if the node does not have the block yet.
         """
         head = await fetch_head(self._rpc)
         if head.number < offered_at:
@@ -54,10 +55,16 @@ class OperatorKeysReader:
         latest = await self._fetch_latest_version(block)
         if not 1 <= version <= latest:
             return False
-        return recipients in (await self._fetch_tenure(version, latest, block)).list_recipients(offered_at)
+        tenure = await self._fetch_tenure(version, latest, block)
+        if recipients not in tenure.list_recipients(offered_at):
+            return False
+        while tenure.replaced_at is not None and tenure.replaced_at <= offered_at:
+            version = SetVersion(version + 1)
+            tenure = await self._fetch_tenure(version, latest, block)
+        return tenure.roster.accepts(recipients, offered_at=offered_at)
 
     async def fetch_valid_recipients(self, offered_at: BlockNumber) -> list[Recipients]:
-        """Return every list that is valid for an offer in a block, newest first. The block may be in the future."""
+        """Return every list that is recent enough for an offer in a block, newest first. It may be a future block."""
         block = (await fetch_head(self._rpc)).block_hash
         latest = await self._fetch_latest_version(block)
         lists = []

@@ -132,6 +132,16 @@ class Roster:
         keys = (entry.key for entry in self.keys.values() if entry.published_at <= block)
         return Recipients(self.operators.version, tuple(keys))
 
+    def accepts(self, recipients: Recipients, *, offered_at: int) -> bool:
+        """Return whether an offer, made while this set was the newest, may use a list that the chain had recently.
+
+        An outdated list needs a quorum. Otherwise a contributor could choose one that gets no verdict, and block the
+        queue with free expiries. Keys that were published after the offer do not affect the result.
+        """
+        published = {member: entry for member, entry in self.published.items() if entry.published_at <= offered_at}
+        roster = Roster(self.operators, published)
+        return recipients == roster.recipients or roster.has_quorum(among=recipients)
+
 
 @dataclass(frozen=True)
 class Tenure:
@@ -142,10 +152,10 @@ class Tenure:
     replaced_at: int | None
 
     def list_recipients(self, offered_at: int) -> list[Recipients]:
-        """Return this set's lists that are valid for an offer in a block, newest first.
+        """Return this set's lists that are recent enough for an offer in a block, newest first.
 
-        A list is valid if it was the chain's in that block, or up to RECIPIENT_BLOCKS before. Nothing after the offer
-        affects the result, so operators agree on it whenever they ask.
+        Such a list was the chain's in that block, or up to RECIPIENT_BLOCKS before. Nothing after the offer affects the
+        result, so operators agree on it whenever they ask.
         """
         first = max(self.sealed_at, offered_at - RECIPIENT_BLOCKS)
         last = offered_at if self.replaced_at is None else min(offered_at, self.replaced_at - 1)

@@ -166,7 +166,9 @@ async def test_recipients_follow_publications_and_operator_sets(rpc):
     valid = [late.recipients, Recipients(1, PUBLIC_KEYS[:3]), early.recipients, Recipients(1, PUBLIC_KEYS[1:2])]
     assert await reader.fetch_valid_recipients(late_block) == valid
     assert await reader.fetch_valid_recipients(late_block + 7_200) == valid[:1]
-    assert await reader.fetch_were_recipients(early.recipients, late_block)
+    assert await reader.fetch_were_recipients(early.recipients, early_block)
+    accepted = [await reader.fetch_were_recipients(recipients, late_block) for recipients in valid]
+    assert accepted == [True, True, False, False]  # an outdated list without a quorum would expire for free
     assert not await reader.fetch_were_recipients(late.recipients, early_block)
     for set_id in (0, 2, 3, 2**64 - 1):
         assert not await reader.fetch_were_recipients(replace(early.recipients, set_id=set_id), late_block)

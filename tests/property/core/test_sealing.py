@@ -36,3 +36,22 @@ def test_quorum_counts_stake_and_not_operators():
     assert Roster(operators, {large: key}).has_quorum()
     assert not Roster(operators, {large: key}).has_quorum(6_700)
     assert not Roster(operators, dict.fromkeys(small, key)).has_quorum()
+
+
+def test_outdated_list_needs_a_quorum_in_the_set_of_the_offer():
+    keys = tuple(derive_bytes(32, "key", number) for number in range(4))
+    entries = (PublishedKey(key, block) for block, key in enumerate(keys, start=1))
+    roster = Roster(OPERATORS, dict(zip(OPERATORS.stakes, entries, strict=True)))
+    half, most = Recipients(OPERATORS.version, keys[:2]), Recipients(OPERATORS.version, keys[:3])
+
+    assert roster.accepts(half, offered_at=2)  # the chain had no better list
+    assert not roster.accepts(half, offered_at=3)
+    assert roster.accepts(most, offered_at=4)
+
+
+def test_key_that_is_copied_after_the_offer_adds_no_stake():
+    keys = tuple(derive_bytes(32, "key", number) for number in range(3))
+    entries = [*(PublishedKey(key, 1) for key in keys), PublishedKey(keys[0], 9)]
+    roster = Roster(OPERATORS, dict(zip(OPERATORS.stakes, entries, strict=True)))
+
+    assert not roster.accepts(Recipients(OPERATORS.version, keys[:2]), offered_at=8)

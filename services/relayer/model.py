@@ -115,6 +115,7 @@ def describe_model(snapshot: Snapshot, model: Model, relayer: Address) -> Entry:
         sequence=model.sequence,
         public_score=model.public_score,
         problem=model.problem,
+        is_private=bool(model.is_private),
     )
 
 

@@ -101,6 +101,7 @@ class Entry:
     `replaced` is set in the response to an upload: the commitment whose model the relayer deleted to make room.
     That model `is_dropped` from then on. `sequence` and `public_score` decide which ones are kept.
     `problem` is the code of a `Problem`, or empty. `detail` is only for display.
+    `is_private` is None unless the relayer has been given the model.
     """
 
     commitment: bytes
@@ -114,6 +115,7 @@ class Entry:
     sequence: int = 0
     public_score: Micro | None = None
     problem: str = ""
+    is_private: bool | None = None
 
 
 class WithdrawalState(StrEnum):

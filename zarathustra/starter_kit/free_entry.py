@@ -99,5 +99,5 @@ COMING_BACK: Final = """
 
 ## 7. If you keep your entry at home
 
-Without `--pay-to`, your entry stays on your machine until the deadline has passed. **You must then run
+With `--pay` and no wallet, or if `submit` says so, your entry stays on your machine. **You must then run
 `zarathustra submission resume --wait` {claim_period}, or you cannot win.** Afterwards, withdraw the prize:"""

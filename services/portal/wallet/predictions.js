@@ -53,7 +53,8 @@ function normalizeCell(text) {
 }
 
 // Return the columns of predictions, in the order of the row numbers. A class is given by its number.
-export function readPredictions(content, template, index, warn) {
+// `report` is told if they are valid, but would waste the entry.
+export function readPredictions(content, template, index, warn, report = warn) {
   if (template.rows > index.ids.length) throw new Error("the host's sample submission does not fit the project's architecture");
   const names = [...template.idColumns, ...template.targets, ...template.classes];
   const table = readTable(content, { needed: template.idColumns, names, ids: new Set(index.ids.map((id) => id.split(SEPARATOR)[0])) });
@@ -64,8 +65,8 @@ export function readPredictions(content, template, index, warn) {
   const columns = new Map([...table.columns].map(([name, cells]) => [name, keepScored(cells)]));
   const numbers = keepScored(positions);
   const predictions = readValues({ ...table, columns, lines: keepScored(table.lines) }, template, warn);
-  if (areHardLabels(predictions, template)) warn(HARD_LABELS);
-  if (areFarOff(predictions, template, index)) warn(FAR_OFF);
+  if (areHardLabels(predictions, template)) report(HARD_LABELS);
+  if (areFarOff(predictions, template, index)) report(FAR_OFF);
   return predictions.map((values) => {
     const ordered = new Float64Array(template.rows);
     values.forEach((value, row) => (ordered[numbers[row]] = value));

@@ -98,7 +98,7 @@ export class UploadForm {
   async #resend(file, status) {
     const { key } = findAccount() ?? {};
     if (!key) throw new Error("This browser has no account. Open your join link, or restore the account that you entered with.");
-    await resendEntry({ wallet: connectWithKey(key, this.network), dialog: status }, key, await this.#convert(file, status), this.#rule);
+    await resendEntry({ wallet: connectWithKey(key, this.network), dialog: status }, key, await this.#convert(file, status, () => {}), this.#rule);
     return ["good", "A relayer has this entry. Check in a few minutes that your list shows its score on the test set."];
   }
 
@@ -167,7 +167,9 @@ export class UploadForm {
     if (containsSecret(fields.note + fields.predictions.name)) throw new Error("The note contains an account secret, and notes are public. Nothing was submitted.");
     const named = fields.payee && this.#parsePayee(fields.payee.trim(), status);
     const shown = this.address;
-    const files = await this.#convert(fields.predictions, status);
+    const doubts = [];
+    const files = await this.#convert(fields.predictions, status, (text) => doubts.push(text));
+    if (doubts.length) await status.choose(doubts.join(" "), [["Submit anyway", true]]);
     const { key, address, joinCode = fields.joinCode?.split(/#|%23/).at(-1).split("&")[0] } = await this.#signIn(shown, fields.joinCode);
     const hasPrize = "payee" in fields;
     const defaultPayee = hasPrize && this.form.dataset.paysAccount ? address : undefined;
@@ -206,14 +208,14 @@ export class UploadForm {
     return payee;
   }
 
-  async #convert(file, status) {
+  async #convert(file, status, report) {
     if (file.size > MAX_FILE_MIB << 20) throw new Error(`The file is larger than ${MAX_FILE_MIB} MiB. Round its numbers, ${TRY_COMMAND_LINE}.`);
     const { template, index } = await this.#load();
     const content = await readBytes(file).catch(() => {
       throw new Error(`${file.name} has changed or moved. Choose it again.`);
     });
     try {
-      return encodeLookup(template, readPredictions(await unpack(content, MAX_FILE_MIB << 20), template, index, (text) => status.warn(text)));
+      return encodeLookup(template, readPredictions(await unpack(content, MAX_FILE_MIB << 20), template, index, (text) => status.warn(text), report));
     } catch (error) {
       this.form.elements.predictions.value = ""; // a browser cannot read the corrected file until it is chosen again
       throw new Error(`${file.name}: ${error.message}\nThis competition takes a table with ${template.columns}. Nothing was submitted.`);

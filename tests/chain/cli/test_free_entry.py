@@ -247,7 +247,11 @@ async def test_entrant_without_a_key_or_coins_sees_its_place_and_receives_the_pr
     assert [row["name"] for row in public["rows"]] == ["Ada", ""]
     assert "labels are secret" in await run("bob", "project leaderboard 1 --verify", status=1)
 
+    async def is_claimed() -> bool:
+        return (await contest.fetch()).claims > 0
+
     await network.release(contest)
+    await until(is_claimed)  # the relayer has the entry, although Ada has named no wallet
     assert "with its own bond. You can go offline" in await run("ada", "submission resume")
     assert "ranking place 2 of 2" in await run("bob", "submission resume")
 

@@ -15,7 +15,7 @@ from tests.kit.chain.market import ACCOUNTS, OWNER, SALT, Verdict
 from tests.kit.command_line import run_command
 from tests.kit.relayer import FreeEntrant
 from zarathustra.core.competition import Choice
-from zarathustra.core.errors import Retry
+from zarathustra.core.errors import Invalid, Retry
 from zarathustra.formats.release_key import encrypt_entry
 from zarathustra.sdk.competitions.host.grading import GradingOptions, grade_class
 from zarathustra.sdk.network.client import open_client
@@ -41,7 +41,7 @@ async def test_grades_need_no_release_and_survive_close_a_new_roster_and_lost_fi
     x = np.random.default_rng(0).permutation(900)
     pd.DataFrame({"x": x, "y": x**2 / 100}).to_csv(tmp_path / "rents.csv", index=False)
     await run("init rents --data rents.csv --target y --holdout 0.3 --deadline 30d --invited --predictions")
-    _, said = await run("publish rents --keep-test-set --yes")
+    _, said = await run("publish rents --yes")
     assert all(text in said for text in ("host can read each entry", "back it up", "optional"))
     await host.contest.market.certify(Verdict())
     (roster := tmp_path / "roster.csv").write_text(FIRST)
@@ -56,8 +56,10 @@ async def test_grades_need_no_release_and_survive_close_a_new_roster_and_lost_fi
         rows[["id"]].assign(y=rows["x"] ** 2 / 100 + error).to_csv(tmp_path / f"{name}.csv", index=False)
     async with open_client(load_network(tmp_path / "network.json"), ACCOUNTS[OWNER]) as teacher:
         entries = [(await convert_model(teacher.reader, 1, tmp_path / "ben.csv"))[0]]
+        with pytest.raises(Invalid, match=r"far outside.*--force"):
+            await convert_model(teacher.reader, 1, tmp_path / "cleo.csv")
         with pytest.warns(UserWarning, match="clipped"):
-            entries += [(await convert_model(teacher.reader, 1, tmp_path / "cleo.csv"))[0]]
+            entries += [(await convert_model(teacher.reader, 1, tmp_path / "cleo.csv", force=True))[0]]
         for link, entry in zip(links, entries, strict=True):
             await enter(host.relayer, parse_join_code(link["code"]), entry, local.spec.metadata.release_key)
         assert "deadline has not passed" in (await run("grades 1 --names roster.csv --save-entries saved", 1))[1]

@@ -214,7 +214,9 @@ async def test_relayer_is_paid_once_despite_interruptions(host: Host, tmp_path: 
     await host.init("--prize", "2 ETH", folder="second")
     await host.contest.market.rpc.call("anvil_setNextBlockBaseFeePerGas", hex(45 * 10**9))
     await host.contest.market.rpc.call("evm_mine")
-    printed = await host.run("publish", "second", "--yes")
+    refusal = " ".join((await host.run("publish", "second", "--yes", status=1)).split())
+    assert re.search("no relayer can be paid.* --max-relayer-price", refusal)
+    printed = await host.run("publish", "second", "--yes", "--force")
     assert re.search("may not be free .* --max-relayer-price .* published project 2", " ".join(printed.split()))
     assert await host.fetch_paid() == price
     await host.run(*shlex.split(re.search("for free entry +zarathustra project (.*)", printed)[1]), "--yes")

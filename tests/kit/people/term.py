@@ -56,6 +56,7 @@ class Term:
             contest.release_at += number * 7 * DAY
             self._assignments.append(Assignment(contest, contest.release_at - contest.scenario.release_delay))
         self._school = School(random, folder / "roster.csv")
+        self._force = not host_grades  # release 0.6.0 only warned of a changed key
         self._teacher = world.open_client(HOST_KEY)
         self._has_outages = random.random() < 0.4
         self._endings = {one.project_id: random.choice(ENDINGS) for one in world.contests}
@@ -102,7 +103,8 @@ class Term:
     async def _send_links(self) -> None:
         """Invite with a new export. Only new students get a message, because the others have their links."""
         for assignment in self._assignments:
-            issued = await invite(self._teacher, assignment.contest.project_id, self._school.export(), notify=id)
+            roster = self._school.export()
+            issued = await invite(self._teacher, assignment.contest.project_id, roster, force=self._force, notify=id)
             codes = dict(zip(self._school.enrolled, (one.code for one in issued), strict=True))
             assignment.codes = codes | assignment.codes
 

@@ -31,7 +31,7 @@ class TeacherAtTerminal:
         write_data(self._home)
         SOLUTION.to_csv(self._home / "solution.csv", index=False)
         await self._type("init houses --predictions --data files --solution solution.csv --invited --deadline 7d")
-        await self._type("publish houses")
+        await self._type("publish houses --leave-test-set")
 
     async def invite(self, roster: Path, replaced: str = "") -> Mapping[str, str]:
         option = f"--replace {shlex.quote(replaced)}" if replaced else ""

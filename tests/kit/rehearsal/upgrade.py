@@ -241,13 +241,13 @@ class Upgrade:
         for number in (competition, course):
             self.outages.wait_for(lambda one=number: self._fetch_project(one).status is ProjectStatus.OPEN)
         wallet = _get_address(f"wallet {competition}")
-        submit = f"zarathustra submission submit {competition} {self._locate_solution(competition)}"
+        submit = f"zarathustra submission submit {competition} {self._locate_solution(competition)} --force"
         type_as("entrant", f"{JOIN} && {submit} --pay-to 0x{wallet.hex()}")
         self._enter_class(type_as, course, student=0)
 
     def _enter_class(self, type_as: Callable[[str, str], str], number: int, *, student: int) -> None:
         link = self._read_table(f"links-{number}.csv")[student]["link"]
-        program = "import sys, zarathustra; zarathustra.join(sys.argv[1], private=True).submit(sys.argv[2])"
+        program = "import sys, zarathustra as z; z.join(sys.argv[1], private=True).submit(sys.argv[2], force=True)"
         type_as("student", shlex.join(["python", "-c", program, link, str(self._locate_solution(number))]))
 
     def _locate_solution(self, number: int) -> Path:

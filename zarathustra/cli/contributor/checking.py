@@ -32,7 +32,8 @@ def model_argument(command: F) -> F:
         "--force",
         is_flag=True,
         help="Go on even if the training rows show that the entry is no better than a constant, or was misread, "
-        "or if you may lose the bond or half of your reward. It skips the dry run before the bond is paid, unless a "
+        "if predictions are hard labels or far off, or if you may lose the bond or half of your reward, also through "
+        "a competition's weak rules. It skips the dry run before the bond is paid, unless a "
         "Python evaluator needs one for the price.",
     )
     @wraps(command)

@@ -104,9 +104,10 @@ def submit(
     safetensors or a torch checkpoint.
 
     In a competition, this registers your entry's hash, and prints your score and place on the public leaderboard. If
-    you have no ETH, a relayer pays the gas, and if you have no key, one is created. With --pay-to, and in a competition
-    without a prize, a relayer does the rest, as long as it keeps running. Otherwise the entry stays on your machine,
-    and you must run `zarathustra submission resume --wait` once the test set is released.
+    you have no ETH, a relayer pays the gas, and if you have no key, one is created. A relayer keeps the entry,
+    encrypted, and does the rest, as long as it keeps running. A prize goes to the wallet of --pay-to, or else to your
+    account. With --pay and no wallet, the entry stays on your machine, and you must run `zarathustra submission resume
+    --wait` once the test set is released. The output says whether you must come back.
 
     In a continuous project, this first makes a dry run in the sandbox, and stops if the entry is worse or invalid. Then
     it pays the bond, and offers the entry sealed, so that only operators can read it until it wins. You can then leave.
@@ -121,6 +122,7 @@ def submit(
     and can pay a new bond.
     """
     steps, wait, max_extensions = Steps(as_json=as_json), options["wait"], options["max_extensions"]
+    entry = replace(entry, force=parameters.force)
     with _add_nothing_paid_note(steps):
         if note and read(network, lambda reader: is_in_competition(reader, ProjectId(project_id))):
             entry = replace(entry, note=note)

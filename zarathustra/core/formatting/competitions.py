@@ -140,8 +140,8 @@ _HELD_STAGES: Final[Mapping[Stage, str]] = MappingProxyType(
         **_FREE_STAGES,
         Stage.REGISTERED: (
             "Your entry is registered in project {project}, and the relayer has it. If it wins, the relayer claims the "
-            "prize and sends it to your address. You do not have to come back, as long as one of your relayers is "
-            "honest and keeps running."
+            "prize for your wallet, or for your account if you have named none. You do not have to come back, as long "
+            "as one of your relayers is honest and keeps running."
         ),
         Stage.STANDING_BY: (
             "The relayer has scored your entry, but there is a better claim in project {project}. It claims for you "

@@ -6,7 +6,7 @@ The portal's `predictions.js` applies the same rules in the browser, so change b
 import csv
 import io
 import warnings
-from collections.abc import Iterable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass, replace
 from itertools import chain, islice
 from math import sqrt
@@ -109,16 +109,21 @@ def load_template(setup: PredictionFiles, metric: Metric, architecture: OpenArch
     return Template(setup, metric, ids, rows, architecture.output_specs[0].scale, typical)
 
 
-def convert_predictions(source: Path | Any, template: Template) -> bytes:
+def warn(message: str) -> None:
+    """Warn about every file. `warnings.warn` would show a message only once in each process."""
+    warnings.warn_explicit(message, UserWarning, "your predictions", 0, module=__name__)
+
+
+def convert_predictions(source: Path | Any, template: Template, report: Callable[[str], None] = warn) -> bytes:
     """Convert predictions, given as a table or its file, to the model file that enters the competition."""
-    return encode_lookup(template.setup, template.metric, read_predictions(source, template))
+    return encode_lookup(template.setup, template.metric, read_predictions(source, template, report))
 
 
-def read_predictions(source: Path | Any, template: Template) -> Array:
+def read_predictions(source: Path | Any, template: Template, report: Callable[[str], None] = warn) -> Array:
     """Return the predictions in the order of the row numbers, as rows × columns.
 
     A class is given by its number, and a ranking as in `rank_classes`. Raises Invalid(BAD_DATA), with the line of the
-    first row that is wrong.
+    first row that is wrong. `report` is told if the predictions are valid, but would waste the entry.
     """
     try:
         raw = _load(source, template)
@@ -129,9 +134,9 @@ def read_predictions(source: Path | Any, template: Template) -> Array:
         error.add_note(f"This competition takes a table with {describe_columns(template.setup, template.metric)}.")
         raise
     if _are_hard_labels(values, template.form):
-        _warn(HARD_LABELS)
+        report(HARD_LABELS)
     if _are_far_off(values, template):
-        _warn(FAR_OFF)
+        report(FAR_OFF)
     return np.asarray(values[np.argsort(positions[is_scored])])
 
 
@@ -146,11 +151,6 @@ def _are_far_off(values: Array, template: Template) -> bool:
     if limit is None or len(template.typical) != values.shape[1]:
         return False
     return sqrt(np.square(values - np.array(template.typical, float)).mean()) > limit
-
-
-def _warn(message: str) -> None:
-    """Warn about every file. `warnings.warn` would show a message only once in each process."""
-    warnings.warn_explicit(message, UserWarning, "your predictions", 0, module=__name__)
 
 
 def _load(source: Path | Any, template: Template) -> RawTable:
@@ -341,5 +341,5 @@ def _read_classes(raw: RawTable, name: str, setup: PredictionFiles) -> Array:
             problem = f"{text[:60]!r}, not a class" if text else "empty"
             raise refuse(f"line {raw.lines[texts.index(text)]}: {name!r} is {problem}")
     example = f"{texts[unlisted[0]][:60]!r} on line {raw.lines[unlisted[0]]}"
-    _warn(f"A class that no test row has, such as {example}, counts as wrong in {format_count(len(unlisted))}.")
+    warn(f"A class that no test row has, such as {example}, counts as wrong in {format_count(len(unlisted))}.")
     return np.where(codes < 0, len(classes), codes)

@@ -187,9 +187,9 @@ class Zarathustra(Connection):
             entrants: The number of free entrants that you pay relayers for.
             max_relayer_price: The most to pay each relayer, such as "0.2 ETH", or "0" to pay none. A relayer that asks
                 for more is not paid. If omitted, each relayer is paid for as many of the entrants as 0.1 ETH covers,
-                or a tenth of a prize in ETH if that is less.
+                or a tenth of a prize in ETH if that is less. Unless this is "0", at least one relayer must be paid.
             leave_test_set: Have a relayer keep the test set and release it. It can then read the labels and every
-                entry, so a prize on a public network rules this out. By default, only a private network's class does.
+                entry, so a prize on a public network rules this out. By default, it stays on your machine.
             force: Publish despite a finding whose message offers this, and open a second project beside an equal one.
 
         Raises:

@@ -12,7 +12,7 @@ from zarathustra.core.types import Address, ProjectId
 from zarathustra.formats.metadata import declare_counting, set_host_grades, set_released_by
 from zarathustra.scoring.owner_code.consent import Consent
 from zarathustra.sdk.accounts.payment_journal import Payment
-from zarathustra.sdk.competitions.host.class_files import has_kept_test_set, save_published_metadata
+from zarathustra.sdk.competitions.host.class_files import save_published_metadata
 from zarathustra.sdk.competitions.host.hosting import (
     leave_test_set,
     save_test_set_copy,
@@ -32,7 +32,14 @@ from zarathustra.sdk.projects.predecessor import PredecessorCheck
 from zarathustra.sdk.projects.quotes import quote_project, validate_funds
 from zarathustra.sdk.publishing.check_report import CheckReport
 from zarathustra.sdk.publishing.checking import check_contents
-from zarathustra.sdk.publishing.folders import NO_GOAL, LocalProject, fit_to_network, load_project, validate_hosting
+from zarathustra.sdk.publishing.folders import (
+    NO_GOAL,
+    NO_RELEASE_KEY,
+    LocalProject,
+    fit_to_network,
+    load_project,
+    validate_hosting,
+)
 from zarathustra.sdk.publishing.journal import open_project_payment
 from zarathustra.sdk.publishing.owner import fund_project
 from zarathustra.sdk.publishing.relayer_payments import log_plan, send_payments
@@ -48,10 +55,11 @@ from zarathustra.sdk.publishing.twins import Twin, find_twin, object_to_twin
 from zarathustra.sdk.submissions.retrying import Notice, Notify, build_warning, log_notice
 from zarathustra.telemetry.status_line import report_step, reporting_progress
 
-RELAYERS_GRADE: Final = (
-    "You cannot grade this class on your own machine, because {why}. It gets grades only if its test set is released "
-    "and checked in time."
+NO_GRADING: Final = (
+    "You cannot grade this class on your own machine, because the network file lists no relayer that could keep the "
+    "entries. Publish it on a network that has one."
 )
+WITHOUT_RELAYERS: Final = "To pay none, set `max_relayer_price` (--max-relayer-price) to 0."
 
 
 @dataclass(frozen=True)
@@ -99,7 +107,7 @@ async def publish_folder(
             report = await check_before_paying(reader, account, project, log_notice, force=force)
             if isinstance(report.tried, Reason):
                 log_notice(build_warning(f"The evaluator was not tried: {report.tried.long}"))
-        if plan := await plan_free_entry(reader, account, project, payment, budget or RelayerBudget()):
+        if plan := await plan_free_entry(reader, account, project, payment, budget or RelayerBudget(), force=force):
             log_plan(plan)
         report_step("uploading the public files and paying")
         project_id = await pay_for_project(client, project, payment)
@@ -119,7 +127,7 @@ async def prepare_publication(
     """
     project = await fit_to_network(reader, project)
     payment = open_project_payment(reader.deployment, account, project)
-    project = declare_grading(declare_release(project, reader.network, leave=leave), reader.network, notify)
+    project = declare_grading(declare_release(project, reader.network, leave=leave), reader.network)
     if payment.is_begun:
         return Publication(project, payment)
     twin = await _search_for_twin(reader, account, project, notify, force=force)
@@ -128,9 +136,19 @@ async def prepare_publication(
     project = await validate_hosting(reader, project, force=force)
     if project.lacks_goal and not force:
         raise Invalid(Reason.BAD_TERMS, NO_GOAL.removesuffix("."))
+    objector = _build_objector(notify, force=force)
+    require_relayed_entries(project, reader.network, objector)
     if twin:
-        object_to_twin(twin, _build_objector(notify, force=force))
+        object_to_twin(twin, objector)
     return Publication(project, payment)
+
+
+def require_relayed_entries(project: LocalProject, network: Network, objector: Objector) -> None:
+    """Object to a competition whose entries no relayer can keep, so that entrants must return and nobody can grade."""
+    if project.lacks_release_key and network.relayers and not objector.force:  # it is among the project's warnings
+        objector.object_to(Reason.BAD_TERMS, NO_RELEASE_KEY)
+    if project.terms.is_class and not network.relayers:
+        objector.object_to(Reason.BAD_SETTING, NO_GRADING)
 
 
 async def _search_for_twin(
@@ -192,9 +210,12 @@ def _build_objector(notify: Notify, *, force: bool) -> Objector:
 
 
 async def plan_free_entry(
-    reader: Reader, account: Address, project: LocalProject, payment: Payment, budget: RelayerBudget
+    reader: Reader, account: Address, project: LocalProject, payment: Payment, budget: RelayerBudget, *, force: bool
 ) -> FreeEntryPlan | None:
-    """Choose the relayers to pay, from what publishing leaves in the account. None if relayers play no part."""
+    """Choose the relayers to pay, from what publishing leaves in the account. None if relayers play no part.
+
+    Raises Invalid if none of the network's relayers would be paid, unless that is meant or the payment has begun.
+    """
     if project.rules is None:
         return None
     terms, cost = project.terms, await quote_project(reader, account, project.terms)
@@ -203,7 +224,14 @@ async def plan_free_entry(
     )
     reserved = cost.gas_cost + (0 if payment.is_begun else cost.needed)  # gas once more, for releasing the test set
     quotes = await fetch_quotes(reader.network, request, formats=project.spec.opt_in_formats)
-    return choose_relayers(request, quotes, budget, funds=cost.balance - reserved)
+    plan = choose_relayers(request, quotes, budget, funds=cost.balance - reserved)
+    is_meant = force or (budget.max_price is not None and not plan.limit)
+    if plan.quotes and not plan.accepted and not (is_meant or payment.is_begun):
+        reasons = " ".join(f"The relayer {quote.describe()}." for quote in plan.quotes)
+        cure = f"Pass {plan.higher_limit}, or lower `entrants` (--entrants). " if plan.higher_limit else ""
+        why = f"entry would not be free, because no relayer can be paid. {reasons} {cure}{WITHOUT_RELAYERS}"
+        raise Invalid(Reason.BAD_TERMS, why.removesuffix(".")).with_own_remedy()
+    return plan
 
 
 async def share_labels(
@@ -224,14 +252,11 @@ async def share_labels(
 
 
 def declare_release(project: LocalProject, network: Network, *, leave: bool | None) -> LocalProject:
-    """Write into the rules whether the first relayer gets the test set, as a private network's does for a class.
+    """Write into the rules whether the first relayer gets the test set. By default, it does not.
 
-    A folder that has kept its labels secret does so again by default, because a release cannot be undone.
     Open the payment's journal first, so that repeating a command with another choice cannot pay twice.
     """
     is_possible = project.rules is not None and bool(network.relayers)
-    if leave is None:
-        leave = is_possible and network.is_private and project.terms.is_class and not has_kept_test_set(project.folder)
     if leave and not is_possible:
         raise Invalid(Reason.BAD_ARGUMENT, "only a competition that a relayer serves can leave its test set there")
     if leave and project.terms.max_reward and not network.is_private:
@@ -239,17 +264,10 @@ def declare_release(project: LocalProject, network: Network, *, leave: bool | No
     return _replace_metadata(project, set_released_by(project.artefacts.metadata, network.relayers[0] if leave else ""))
 
 
-def declare_grading(project: LocalProject, network: Network, notify: Notify) -> LocalProject:
-    """Write into a class's rules that its host grades the entries, or warn if that is impossible."""
-    if not project.terms.is_class:
-        return _replace_metadata(project, set_host_grades(project.artefacts.metadata, host_grades=False))
-    obstacles = {
-        "the network has no relayer": not network.relayers,
-        "the project has no release key": project.spec.metadata.release_key is None,
-    }
-    if why := next((text for text, applies in obstacles.items() if applies), None):
-        notify(build_warning(RELAYERS_GRADE.format(why=why)))
-    return _replace_metadata(project, set_host_grades(project.artefacts.metadata, host_grades=why is None))
+def declare_grading(project: LocalProject, network: Network) -> LocalProject:
+    """Write into a class's rules that its host grades the entries, if a relayer can keep them encrypted."""
+    host_grades = project.terms.is_class and bool(network.relayers) and project.spec.metadata.release_key is not None
+    return _replace_metadata(project, set_host_grades(project.artefacts.metadata, host_grades=host_grades))
 
 
 def _replace_metadata(project: LocalProject, metadata: bytes) -> LocalProject:

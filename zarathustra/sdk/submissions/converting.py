@@ -4,6 +4,7 @@ import asyncio
 import os
 from contextlib import nullcontext, suppress
 from dataclasses import dataclass
+from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final
 
@@ -24,6 +25,7 @@ from zarathustra.sdk.network.client import Reader
 from zarathustra.sdk.projects.definition import Artefacts
 from zarathustra.sdk.projects.download import fetch_referenced_file, fetch_spec
 from zarathustra.sdk.projects.models import fetch_model
+from zarathustra.sdk.projects.objections import Objector
 from zarathustra.sdk.projects.pulled_folder import restore_champion_records
 from zarathustra.telemetry.user_warnings import warn_user
 
@@ -63,7 +65,7 @@ async def convert_model(
     None. A competition on predictions takes a table or its file.
 
     Raises Invalid if the model is unsupported or does not fit the project, or, without `force`, if it is a module that
-    computes something else than the project's model.
+    computes something else than the project's model, or has predictions that are hard labels or far off.
     """
     return await _convert(reader, project_id, model, await fetch_architecture(reader, project_id), None, force=force)
 
@@ -122,7 +124,7 @@ async def _convert(
     if not is_model_file(content):
         artefacts = artefacts or await _fetch_artefacts(reader, project_id)
         if setup := artefacts.spec.prediction_files:
-            return await _convert_predictions(reader, artefacts, architecture, setup, model), None
+            return await _convert_predictions(reader, artefacts, architecture, setup, model, force=force), None
         content = await asyncio.to_thread(_import_for_project, artefacts, architecture, model, force=force)
     return content, measure_usage(architecture, content)
 
@@ -175,14 +177,21 @@ def _is_saved_by_library(model: Any) -> bool:
 
 
 async def _convert_predictions(
-    reader: Reader, artefacts: Artefacts, architecture: OpenArchitecture, setup: PredictionFiles, table: Any
+    reader: Reader,
+    artefacts: Artefacts,
+    architecture: OpenArchitecture,
+    setup: PredictionFiles,
+    table: Any,
+    *,
+    force: bool,
 ) -> bytes:
-    from zarathustra.kinds.predictions.entries import convert_predictions, load_template  # pyarrow is slow to import
+    from zarathustra.kinds.predictions.entries import convert_predictions, load_template, warn  # pyarrow loads slowly
 
     sample = await reader.artefacts.fetch(Cid(setup.sample), max_bytes=MAX_PARAMETERS_BYTES)
     metric = artefacts.spec.evaluator.goals[0].definition
+    report = partial(Objector(warn, force).object_to, Reason.BAD_DATA)
     return await asyncio.to_thread(
-        lambda: convert_predictions(table, load_template(setup, metric, architecture, sample))
+        lambda: convert_predictions(table, load_template(setup, metric, architecture, sample), report)
     )
 
 

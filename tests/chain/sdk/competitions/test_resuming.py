@@ -25,8 +25,10 @@ from tests.kit.chain.competition import (
 from tests.kit.chain.market import ETHER, TestMarket, Verdict
 from tests.kit.chain.releases import on_both_contracts, on_old_contracts
 from tests.kit.waiting import until, within
+from zarathustra.chain.gas_quotes import fetch_max_cost
 from zarathustra.chain.holdout import require_holdout
 from zarathustra.chain.tokens import TokenContract
+from zarathustra.core import gas_costs
 from zarathustra.core.competition import Phase, Stage
 from zarathustra.core.digests import Domain, claim_digest
 from zarathustra.core.errors import Invalid, Retry
@@ -34,9 +36,13 @@ from zarathustra.core.reasons import Reason
 from zarathustra.core.types import ZERO_ADDRESS
 from zarathustra.sdk.competitions.entrant import entering
 from zarathustra.sdk.competitions.entrant.entering import GRACE_BLOCKS, Entrant
-from zarathustra.sdk.competitions.entrant.entrant_warnings import fetch_weak_rules, find_missing_tickets
+from zarathustra.sdk.competitions.entrant.entrant_warnings import (
+    fetch_needed_ether,
+    fetch_weak_rules,
+    find_missing_tickets,
+)
 from zarathustra.sdk.competitions.entrant.positions import Position
-from zarathustra.sdk.competitions.entrant.registration import register
+from zarathustra.sdk.competitions.entrant.registration import EntryOptions, enter_competition, register
 from zarathustra.sdk.evaluation.holdout import score_test_set
 from zarathustra.sdk.network.pacing import SlotTimer
 from zarathustra.sdk.submissions.contributor import create_ticket
@@ -258,6 +264,20 @@ async def test_low_token_balance_is_warned_of_early_and_the_claim_follows_the_to
         await screen.reach(Stage.CLAIMED)
 
 
+async def test_bond_is_not_paid_without_the_gas_for_the_turn(contest):
+    await contest.register(0, BEST)
+    await contest.release()
+    needed = await fetch_needed_ether(
+        contest.reader, await contest.reader.market.fetch_stored_project(1), has_claimed=False
+    )
+    await set_balance(contest, needed - await fetch_max_cost(contest.reader.rpc, gas_costs.TURN) // 2)
+    with pytest.raises(Invalid, match="no bond is paid"):
+        await contest.resume(0)
+    assert not await contest.reader.holdout.fetch_claims(1)
+    await set_balance(contest, 2 * needed)
+    assert (await contest.resume(0)).stage is Stage.CLAIMED
+
+
 async def test_winning_model_that_could_not_pay_its_bond_in_time_is_no_success(contest):
     await contest.register(0, BEST)
     await set_balance(contest, ETHER // 1_000)
@@ -466,6 +486,8 @@ async def test_default_rules_get_no_warning_and_the_older_sequence_still_pays(co
     older = replace(contest, project_id=project_id)
     rules = " ".join(await fetch_weak_rules(contest.reader, project_id))
     assert all(text in rules for text in ("No part of the prize", "more than 90 %", "before operators have checked"))
+    with pytest.raises(Invalid, match=r"before operators have checked.*--force"):
+        await enter_competition(older.entrant(0), older.tickets(0), project_id, BEST, EntryOptions(), print)
 
     await reach_turn(older)
     for _ in range(2):

@@ -3,6 +3,7 @@
 import asyncio
 from collections.abc import AsyncIterator
 from dataclasses import replace
+from math import inf
 from unittest.mock import patch
 
 import pytest
@@ -15,11 +16,10 @@ from tests.kit.relayer import add_release_key, release_with_real_check, run_rela
 from tests.kit.scoring.artefacts import square_parameters
 from zarathustra.core.competition import Stage
 from zarathustra.core.errors import Invalid
-from zarathustra.sdk.competitions.entrant import registrar, registration
+from zarathustra.sdk.competitions.entrant import pending, registrar, registration
 from zarathustra.sdk.competitions.entrant.choosing import choose_entries
 from zarathustra.sdk.competitions.entrant.leaving import Leaver, fetch_relayed_position
 from zarathustra.sdk.competitions.entrant.payee import PrizeWallet
-from zarathustra.sdk.competitions.entrant.pending import UNFINISHED_ENTRY
 from zarathustra.sdk.competitions.entrant.positions import list_tickets
 from zarathustra.sdk.competitions.entrant.preferences import PreferencesFile
 from zarathustra.sdk.competitions.entrant.registrar import Registrar
@@ -79,7 +79,7 @@ async def list_counting(machine: Entrants) -> set[str]:
 
 async def test_claim_with_its_own_bond_is_revealed_from_another_machine(machines):
     old, new = machines
-    ticket = (await old.enter(0, BEST)).ticket
+    ticket = (await old.enter(0, BEST, is_free=False)).ticket
     await release_with_real_check(old.contest)
     assert (await old.resume(0)).is_bond_at_risk
     await old.contest.end_claims()
@@ -89,6 +89,32 @@ async def test_claim_with_its_own_bond_is_revealed_from_another_machine(machines
     (new.contest.tickets(0).path / ticket.name).write_text("damaged")
     await new.enter(0, BEST)
     assert (await new.resume(0)).stage is Stage.VERIFYING
+
+
+async def test_entry_without_a_wallet_is_claimed_for_its_account(machines):
+    machine = machines[0]
+    await machine.fund(0, 0)
+    assert (await machine.enter(0, BEST)).holders
+    assert (await machine.resume(0)).is_held
+    await release_with_real_check(machine.contest)
+    await machine.registering[0].work()
+    [claim] = await machine.contest.reader.holdout.fetch_claims(1)
+    assert claim.author == machine.open(0).address != claim.payer
+
+
+async def test_entrant_that_chooses_to_pay_keeps_its_entry(machines):
+    assert not (await machines[0].enter(0, GOOD, is_free=False)).holders
+    assert (await machines[0].enter(1, BEST)).holders
+
+
+@pytest.mark.parametrize(("is_private", "is_free"), [(True, None), (True, False), (False, None)])
+async def test_restored_entry_keeps_its_privacy(machines, is_private, is_free):
+    old, new = machines
+    await old.enter(0, BEST, is_private=is_private, is_free=is_free)
+    ticket = (await new.enter(0, BEST)).ticket
+    assert open_preferences(new).load().is_private(ticket) == is_private
+    await new.enter(0, BEST)
+    assert not open_preferences(new).load().is_private(ticket)
 
 
 async def test_overtaken_teammate_still_leaves_its_entry(machines, monkeypatch):
@@ -162,7 +188,13 @@ async def test_teammates_who_submit_at_once_each_get_a_slot(machines, monkeypatc
 async def test_interrupted_entry_is_resumed_although_an_earlier_command_ended_after_it(machines, monkeypatch):
     machine = machines[0]
     await join(machine, BAD)
-    interleave(monkeypatch, Registrar, "choose", enter_until(machine, BEST, "store"))
+
+    async def enter_and_stop():
+        monkeypatch.setattr(pending, "LAST_MINUTES_SECONDS", inf)
+        await enter_until(machine, BEST, "store")
+        assert "not finished, because the deadline is near" in machine.warnings
+
+    interleave(monkeypatch, Registrar, "choose", enter_and_stop())
     await machine.enter(0, GOOD)
     await machine.resume(0)
     assert await list_counting(machine) == {compute_cid(GOOD), compute_cid(BEST)}
@@ -183,15 +215,15 @@ async def test_entry_is_resumed_as_soon_as_it_has_a_ticket(machines):
 
 @pytest.mark.parametrize("machines", [{"invited_entries": 2}], indirect=True)
 @pytest.mark.parametrize("command", ["submit", "choose"])
-async def test_later_command_warns_of_an_interrupted_entry_and_names_its_wallet(machines, command):
+async def test_later_command_finishes_an_interrupted_entry_and_names_its_wallet(machines, command):
     machine, aborted = machines[0], b"\x88" * 20
     await join(machine, BAD, **PAY_TO)
     for _attempt in range(2):
         await enter_until(machine, BEST, "register", pay_to=aborted, must_encrypt=True)
-    assert UNFINISHED_ENTRY not in machine.warnings
+    assert await list_counting(machine) == {compute_cid(BAD)}
     if command == "submit":
         await machine.enter(0, GOOD)
     else:
         await machine.choose(0, [])
-    assert UNFINISHED_ENTRY in machine.warnings
+    assert compute_cid(BEST) in await list_counting(machine)
     assert [notice.facts for notice in machine.notices if notice.label == "sets wallet"] == [{"pay_to": aborted}]

@@ -330,6 +330,8 @@ async def test_visitor_without_a_wallet_gets_a_score_and_collects_the_prize_late
         await visitor.follow("Submit predictions")
         closing = await visitor.tab.locator("p", has_text="Closes").locator("time").get_attribute("datetime")
         await scene.contest.warp(int(datetime.fromisoformat(closing).timestamp()) - 10 * 60)
+        labels = SOLUTION.to_csv()
+        assert "You cancelled, so nothing was submitted" in await scene.submit(labels, answer="Cancel")
         result = await scene.submit(predict(0.5).to_csv())
         assert "collect the prize under Account" in result
         assert re.search("check in [1-5] minutes? that your entry still counts", result)

@@ -17,7 +17,6 @@ from zarathustra.core.outcomes import Code
 from zarathustra.core.project import RewardRule
 from zarathustra.formats.metadata import set_released_by
 from zarathustra.sdk.competitions.entrant.joining import open_join_link
-from zarathustra.sdk.competitions.host.class_files import save_published_metadata
 from zarathustra.sdk.competitions.host.extending import extend_deadline
 from zarathustra.sdk.competitions.host.grades import fetch_grades
 from zarathustra.sdk.competitions.host.hosting import leave_test_set
@@ -130,14 +129,11 @@ async def test_prize_rules_out_links_revocations_extensions_and_leaving_the_test
         network = replace(host.reader.network, is_private=is_private)
         return bool(declare_release(replace(project, terms=terms), network, leave=leave).spec.metadata.released_by)
 
-    assert [is_left(one, is_private=flag) for one in (CLASS, INVITED) for flag in (True, False)] == [True, *[False] * 3]
+    assert not any(is_left(one, is_private=flag) for one in (CLASS, INVITED) for flag in (True, False))
+    assert is_left(CLASS, is_private=False, leave=True)
     assert is_left(INVITED, is_private=True, leave=True)
     with pytest.raises(Invalid, match="could take the prize"):
         is_left(INVITED, is_private=False, leave=True)
-    save_published_metadata(project.folder, set_released_by(project.artefacts.metadata, "https://ml.example.org"))
-    assert is_left(CLASS, is_private=True)
-    save_published_metadata(project.folder, project.artefacts.metadata)  # as after --keep-test-set
-    assert [is_left(CLASS, is_private=True, leave=flag) for flag in (None, True)] == [False, True]
 
 
 async def test_relayer_releases_once_the_extended_deadline_is_final_and_again_after_a_failed_check(prepared):

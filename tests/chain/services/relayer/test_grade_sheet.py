@@ -17,7 +17,8 @@ from zarathustra.sdk.competitions.host.closing import describe_closing, would_en
 from zarathustra.sdk.competitions.host.grades import fetch_grades
 from zarathustra.sdk.competitions.host.invitations import invite
 from zarathustra.sdk.projects.listing import list_projects
-from zarathustra.sdk.publishing.flow import declare_grading
+from zarathustra.sdk.projects.objections import Objector
+from zarathustra.sdk.publishing.flow import declare_grading, require_relayed_entries
 from zarathustra.sdk.publishing.folders import LocalProject
 
 pytest_plugins = ["tests.kit.chain.anvil_fixture"]
@@ -122,11 +123,17 @@ async def test_self_reported_score_is_no_grade(prepared, monkeypatch):
 async def test_only_a_class_with_a_relayer_gets_the_rule(prepared):
     contest, url = add_release_key(prepared), "http://127.0.0.1:1"
 
-    def declare(terms, *urls):
-        notices, project = [], LocalProject(contest.folder, contest.artefacts, terms)
-        declared = declare_grading(project, replace(contest.reader.network, relayers=urls), notices.append)
-        return declared.spec.metadata.host_grades, len(notices)
+    def declare(terms, *urls, artefacts=contest.artefacts, force=False):
+        warnings, network = [], replace(contest.reader.network, relayers=urls)
+        project = LocalProject(contest.folder, artefacts, terms, contest.test_set)
+        require_relayed_entries(project, network, Objector(warnings.append, force))
+        return declare_grading(project, network).spec.metadata.host_grades, len(warnings)
 
     assert declare(CLASS, url) == (True, 0)
-    assert declare(INVITED, url) == (False, 0)
-    assert declare(CLASS) == (False, 1)
+    assert declare(INVITED, url) == declare(INVITED) == (False, 0)
+    with pytest.raises(Invalid, match="cannot grade this class"):
+        declare(CLASS)
+    assert declare(CLASS, force=True) == (False, 1)
+    with pytest.raises(Invalid, match="no release key"):
+        declare(CLASS, url, artefacts=prepared.artefacts)
+    assert declare(CLASS, url, artefacts=prepared.artefacts, force=True) == (False, 0)

@@ -1,16 +1,19 @@
 """Tests of rosters in the layouts of school systems, of their keys, and of the text that goes into spreadsheets."""
 
 from io import BytesIO
+from unittest.mock import Mock
 
 import openpyxl
 import pytest
 
 from zarathustra.core.errors import Invalid
 from zarathustra.sdk.competitions.host.grading import to_file_stem
+from zarathustra.sdk.competitions.host.invitations import Issuer
 from zarathustra.sdk.competitions.host.roster_keys import NO_NAMES, ROW_NUMBERS, assign_earlier_keys, assign_keys
 from zarathustra.sdk.competitions.host.roster_records import load_record
 from zarathustra.sdk.competitions.host.roster_rows import Person, parse_roster
 from zarathustra.sdk.competitions.host.rosters import find_person, load_roster
+from zarathustra.sdk.projects.objections import Objection
 
 ZOE = Person("Zoë Lee", "007", "zoe@example.org")
 
@@ -35,6 +38,8 @@ def list_keys(keyed):
             "utf-8",
             [Person("Lee, Zoë", "007")],
         ),
+        ("```text\nAl\nBo\n```\n", "utf-8", [Person("Al"), Person("Bo")]),
+        ("```csv\nName,ID,Email\nZoë Lee,007,zoe@example.org\n```", "utf-8", [ZOE]),
         ("Name;Vorname\nJanssen;Jan\n", "utf-8", [Person("Jan Janssen")]),
         ("Name\nLee, Zoë\nLee, Al\n", "utf-8", [Person("Lee, Zoë"), Person("Lee, Al")]),
         ("Lee, Zoë\n\nStudent\n", "utf-8", [Person("Lee, Zoë"), Person("Student")]),
@@ -45,7 +50,8 @@ def list_keys(keyed):
     ],
 )
 def test_export_gives_one_person_for_each_student(text, encoding, expected):
-    assert read(text, encoding).people == expected
+    keyed = read(text, encoding)
+    assert (keyed.people, keyed.warnings) == (expected, [])
 
 
 @pytest.mark.parametrize(
@@ -80,11 +86,15 @@ def test_earlier_class_still_takes_each_row_from_another_column_and_warns_of_row
     assert assign_earlier_keys(parse_roster(b"ID,Name\n1,Al\n2,Bo")).warnings == [ROW_NUMBERS]
 
 
-@pytest.mark.parametrize("labels", ["Date,,,1 May\nPoints,,,9", ",,Datum,1.5.\n,,Punkte,9", "Fecha,,,1\nPuntos,,,9"])
-def test_every_row_that_is_left_out_is_named(labels):
+@pytest.mark.parametrize(
+    ("labels", "doubtful"),
+    [("Date,,,1 May\nPoints,,,9", ""), (",,Datum,1.5.\n,,Punkte,9", ""), ("Fecha,,,1\nPuntos,,,9", "34")],
+)
+def test_row_is_named_only_if_it_is_left_out_by_a_guess(labels, doubtful):
     keyed = read(f"Course 7\nLast Name,First Name,Email Address,Quiz\n{labels}\nDate,Al,a@x.org,\nDate,Al,a@x.org,")
     assert list_keys(keyed) == ["a@x.org"]
-    assert [text.split()[1] for text in keyed.warnings] == ["1", "3", "4", "6"]
+    assert [text.split()[1] for text in keyed.warnings] == list(doubtful)
+    assert not any(isinstance(text, Objection) for text in keyed.warnings)
 
 
 @pytest.mark.parametrize(
@@ -116,7 +126,7 @@ def test_roster_that_would_lose_or_confuse_a_student_is_refused(text, why):
 def test_totals_and_preview_accounts_get_no_link(footer):
     keyed = read(f"Username,Name\nal,Al\nsum,Bo Sum\n{footer}")
     assert list_keys(keyed) == ["al", "sum"]
-    assert keyed.warnings == [f"Line 4 is left out, because it names no student: {footer}"]
+    assert keyed.warnings == []
 
 
 @pytest.mark.parametrize(("name", "encoding"), [("Zoë", "cp1252"), ("Иван", "cp1251")])
@@ -145,7 +155,7 @@ def test_student_is_found_by_an_id_whose_zeros_a_spreadsheet_has_dropped():
 
 def test_teacher_names_the_column_that_tells_namesakes_apart():
     keyed = read("Name,ID\nAl,1\nAl,2\n", column="id")
-    assert (find_person(keyed.people, "2"), keyed.warnings) == (Person("Al", "2"), [ROW_NUMBERS])
+    assert (find_person(keyed.people, "2"), keyed.warnings) == (Person("Al", "2"), [])
     with pytest.raises(Invalid, match="matches 2 people"):
         find_person(keyed.people, "al")
     with pytest.raises(Invalid, match="no column 'Login'"):
@@ -182,32 +192,30 @@ def test_lab_partners_addresses_are_never_taken_for_the_key(invite):
     assert list_keys(read("Name,With,Email" + rows, record=record)) == ["a@x.org", "b@x.org"]
     with pytest.raises(Invalid, match="under 'With' and 'Login'"):
         read("Name,With,Login" + rows, record=record)
-    with pytest.raises(Invalid, match="was Bo when you invited"):
-        record.check(read("Name,With,Email" + rows, column="With").people)
+    assert "was Bo when you invited" in next(record.check_names(read("Name,With,Email" + rows, column="With").people))
 
 
 def test_sections_keep_the_key_column_and_a_shared_name_gets_a_warning(invite):
     first, second = "Name,Student ID\nAl,71\nBo,93", "Name,Student ID\nAl,55\nCy,87"
     record = invite(first, column="Name")
-    assert "namesake" in record.check(read(second, record=record).people)[0]
+    assert "namesake" in record.check_newcomers(read(second, record=record).people)[0]
     assert list_keys(read(first, record=invite(second))) == ["Al", "Bo"]
 
 
 def test_later_export_is_checked_against_the_one_that_was_invited(invite):
     invite("Name,Student ID\nBo Li,401\nCy Ng,402")
-    record = invite("Name,Student ID\nBo Wu,401")
+    record = invite("Name,Student ID\nBo Li,401")
 
     def check(text):
-        return " ".join(record.check(read(text, record=record).people))
+        people = read(text, record=record).people
+        return " ".join([*record.check_names(people), *record.check_newcomers(people)])
 
     wider = 'Student,Number,Email\n"Ng, Cy",402,c@x.org\nAl Wu,977,a@x.org'
     assert (list_keys(read(wider, record=record)), check(wider)) == (["402", "977"], "")
-    with pytest.raises(Invalid, match="'402' was Cy Ng when you invited, and is now Di Ito"):
-        check("Name,Student ID\nBo Li,401\nDi Ito,402")
+    assert "'402' was Cy Ng when you invited, and is now Di Ito" in check("Name,Student ID\nBo Li,401\nDi Ito,402")
     assert "was Bo Li when you invited, and is now Bo Wu" in check("Name,Student ID\nBo Wu,401")
     assert "was invited as '401', and is now listed as '555'" in check("Name,Student ID\nBo Li,555")
-    with pytest.raises(Invalid, match="'401' was Bo Li when you invited, and is now Al Wu"):
-        check("Name,Student ID\nAl Wu,401\nBo Li,402\nCy Ng,403")
+    assert "'401' was Bo Li when you invited, and is now Al Wu" in check("Name,Student ID\nAl Wu,401\nBo Li,402")
     assert not load_record(1, 4, b"seal").names
     record.path.write_text("{")
     with pytest.raises(Invalid, match="unreadable"):
@@ -217,8 +225,57 @@ def test_later_export_is_checked_against_the_one_that_was_invited(invite):
 @pytest.mark.parametrize("headings", ["Name of the Candidate,Father's Name", "Ad,Soyad"])
 def test_reassigned_id_is_refused_under_unknown_headings(invite, headings):
     record = invite(f"Roll,{headings}\n26CS002,Priya,Shah", column="Roll")
-    with pytest.raises(Invalid, match="was Priya when you invited, and is now Neha"):
-        record.check(read(f"Roll,{headings}\n26CS002,Neha,Rao\n26CS003,Priya,Shah", record=record).people)
+    later = read(f"Roll,{headings}\n26CS002,Neha,Rao\n26CS003,Priya,Shah", record=record)
+    assert "was Priya when you invited, and is now Neha" in next(record.check_names(later.people))
+
+
+@pytest.fixture
+def identify(tmp_path, monkeypatch):
+    """Return a function that reads a roster as `invite` or `grades` does, and returns its keys."""
+    monkeypatch.setenv("XDG_CONFIG_HOME", str(tmp_path))
+
+    def run(text, *, force=False, is_inviting=True, host_grades=True):
+        issuer = Issuer(Mock(), 3, Mock(), True, host_grades, load_record(1, 3, b"seal"), Mock())
+        keyed = issuer.identify(parse_roster(text.encode()), None, force=force, is_inviting=is_inviting)
+        if is_inviting:
+            issuer.remember(keyed)
+        return list_keys(keyed)
+
+    return run
+
+
+@pytest.mark.parametrize(
+    ("first", "later", "why", "host_grades"),
+    [
+        ("", "Name,Email,Partner\nAl,a@x.org,b@x.org", "Give each a row", True),
+        ("", "Al <a@x.org>; Bo <b@x.org>\nCy <c@x.org>; Di <d@x.org>", "several e-mail addresses", True),
+        ("", "ID,Name\n1,Al\n2,Bo", "row numbers", False),
+        ("Al\nBo", "Al\nCy", "namesake", True),
+        ("Name,Email\nAl,a@x.org", "Name,Email\nAl,al@x.org", "another link", True),
+    ],
+)
+def test_roster_that_loses_a_student_stops_only_new_links(identify, first, later, why, host_grades):
+    if first:
+        identify(first)
+    with pytest.raises(Invalid, match=f"{why}.*--force"):
+        identify(later, host_grades=host_grades)
+    keys = identify(later, host_grades=host_grades, is_inviting=False)
+    assert identify(later, host_grades=host_grades, force=True) == keys
+    assert identify(later, host_grades=host_grades) == keys
+
+
+def test_changed_name_under_an_id_stops_grading_until_the_host_accepts_it(identify):
+    identify("Name,Student ID\nBo Li,401")
+    renamed = "Name,Student ID\nBo Wu,401"
+    for is_inviting in (True, False):
+        with pytest.raises(Invalid, match="is now Bo Wu"):
+            identify(renamed, is_inviting=is_inviting)
+    assert identify(renamed, is_inviting=False, force=True) == identify(renamed, force=True) == ["401"]
+    assert identify(renamed, is_inviting=False) == ["401"]
+
+
+def test_new_surname_under_the_same_address_is_the_same_student(identify):
+    assert identify("Name,Email\nBo Li,b@x.org") == identify("Name,Email\nBo Wu,b@x.org")
 
 
 def test_student_whose_line_has_changed_is_reported_as_absent(invite):
@@ -237,7 +294,7 @@ def test_machine_without_the_record_warns_that_ids_are_unchecked(invite):
     assert not invite(by_id).check_without_record(read(by_id).people)
 
 
-def test_partner_without_a_row_gets_a_warning():
+def test_partner_without_a_row_is_reported():
     pair = "Name,Email,Partner email,Parent email\nAl,a@x.org,B@x.org,p@x.org"
     (warning,) = read(pair).warnings
     assert "under 'Partner email', such as 'B@x.org'" in warning

@@ -12,7 +12,7 @@ from zarathustra.relaying.history import EntryStatus
 from zarathustra.relaying.messages import choose_sequence
 from zarathustra.sdk.competitions.entrant.candidates import Picks, find_picks, list_held_by_all
 from zarathustra.sdk.competitions.entrant.entry_lists import fetch_entry_list
-from zarathustra.sdk.competitions.entrant.pending import set_pending
+from zarathustra.sdk.competitions.entrant.pending import replace_pending
 from zarathustra.sdk.competitions.entrant.positions import fetch_entries, list_tickets
 from zarathustra.sdk.competitions.entrant.preferences import PreferencesFile
 from zarathustra.sdk.competitions.entrant.registrar import Registrar
@@ -86,6 +86,7 @@ class _Picker:
             raise Invalid(Reason.BAD_ARGUMENT, f"at most {limit} of your entries can count")
         await Relay(*self._place).set_payer_by_balance(self._competition)
         await save_rule(self._reader, self._file, self._project_id)
+        await replace_pending(*self._place, commitment=None)
         views, errors = await self._fetch_views()
         await self._send_picks(picked, views, errors)
         if self._competition.is_by_invitation:
@@ -104,7 +105,6 @@ class _Picker:
             await (await sign_in(self._client, relayer)).set_picks(self._project_id, picks)
 
         picks = Picks(picked, choose_sequence(find_picks(self._file.load(), views).sequence))
-        set_pending(*self._place, commitment=None)
         self._file.update(pinned=picked, pinned_at=picks.sequence)
         _taken, refusals = await ask_relayers([view.client for view in views], send)
         errors = [*errors, *(one for one in refusals.values() if one.reason is not Reason.NOT_FOUND)]

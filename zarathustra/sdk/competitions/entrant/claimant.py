@@ -10,15 +10,19 @@ from typing import Final
 
 from zarathustra.chain.calls import fetch_head
 from zarathustra.chain.holdout import require_holdout
+from zarathustra.chain.sending.pool import AccountView
 from zarathustra.core.competition import Stage
-from zarathustra.core.errors import Retry, ZarathustraError
+from zarathustra.core.errors import Invalid, Retry, ZarathustraError
+from zarathustra.core.formatting.amounts import ETH
 from zarathustra.core.formatting.competitions import describe_last_tasks
+from zarathustra.core.reasons import Reason
 from zarathustra.core.turn import Action, choose_action
 from zarathustra.core.types import BlockNumber, Micro, ProjectId, SubmissionIndex
 from zarathustra.gateways.project_uploads import ProjectUploads
 from zarathustra.runtime.uploads.sender import PROXY_LIMIT
 from zarathustra.sdk.accounts.payments import prepare_payment
 from zarathustra.sdk.competitions.entrant.commitments import get_commitments
+from zarathustra.sdk.competitions.entrant.entrant_warnings import fetch_needed_ether
 from zarathustra.sdk.competitions.entrant.local_models import LocalModels
 from zarathustra.sdk.competitions.entrant.positions import Position, require_ticket
 from zarathustra.sdk.network.client import Client
@@ -58,7 +62,8 @@ class Claimant:
         return {Stage.YOUR_TURN: self.enter, Stage.REFUNDABLE: self.refund}
 
     async def prepare_claim(self, position: Position) -> None:
-        """Check that the model can be uploaded."""
+        """Check that the account can pay for its turn, and that the model can be uploaded."""
+        await self._require_gas_for_turn(position)
         try:
             await self._probe_uploads(position)
         except Retry as error:
@@ -122,8 +127,23 @@ class Claimant:
             if not is_half_over:
                 raise
 
+    async def _require_gas_for_turn(self, position: Position) -> None:
+        """Raise Invalid(LOW_BALANCE) if a claim would leave too little to reveal the entry, which loses the bond."""
+        project = await self._reader.market.fetch_stored_project(self._project_id)
+        needed = await fetch_needed_ether(self._reader, project, has_claimed=False)
+        balance = await AccountView(self._reader.rpc, self._client.address).fetch_balance()
+        if balance >= needed:
+            return
+        if await self._is_last_chance(position):
+            seconds_left = position.competition.claims_until - (await fetch_head(self._reader.rpc)).timestamp_s
+            claim_time = (await self._reader.holdout.fetch_periods(self._project_id)).claim_time
+            if seconds_left <= claim_time / 4:  # on some networks, the whole period is only minutes long
+                return
+        why = f"the claim and the reveal at your turn can take {ETH.format(needed)}"
+        raise Invalid(Reason.LOW_BALANCE, f"{why}, and you have {ETH.format(balance)}, so no bond is paid")
+
     async def _is_last_chance(self, position: Position) -> bool:
-        """Return whether to claim despite an outage, which would cost the prize now and may be over before the turn."""
+        """Return whether to claim despite a problem that would cost the prize now, and may be over by the turn."""
         seconds_left = position.competition.claims_until - (await fetch_head(self._reader.rpc)).timestamp_s
         return seconds_left <= LAST_CHANCE_SECONDS
 

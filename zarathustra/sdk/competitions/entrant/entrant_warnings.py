@@ -26,6 +26,7 @@ from zarathustra.sdk.competitions.entrant.positions import Entries, Position, fe
 from zarathustra.sdk.competitions.entrant.relayer_views import fetch_views
 from zarathustra.sdk.network.client import Reader
 from zarathustra.sdk.projects.listing import fetch_metadata
+from zarathustra.sdk.projects.objections import Objection
 from zarathustra.sdk.projects.scoring import UNKNOWN_MEASURE, fetch_measure
 from zarathustra.sdk.submissions.retrying import Notify, build_warning
 from zarathustra.sdk.submissions.tickets import TicketFolder
@@ -37,23 +38,29 @@ _RESTORE: Final = "Submit the same file here to restore it, even after the deadl
 
 
 async def fetch_weak_rules(reader: Reader, project_id: ProjectId) -> list[str]:
-    """Return a sentence for each rule of a competition that protects entrants less than the current defaults do."""
+    """Return a sentence for each rule of a competition that protects entrants less than the current defaults do.
+
+    An `Objection` is a rule under which a true claim can lose its bond, or which makes the guarantee worthless.
+    """
     competition = await reader.holdout.fetch_competition(project_id)
     project = await reader.market.fetch_stored_project(project_id)
     if not project.max_reward:  # a class competition puts nothing at stake
         return []
     has_guarantees = reader.deployment.get_release(project_id).has_guarantees
     guaranteed = competition.details.guaranteed
-    rules = {
-        UNPROTECTED_MARKET: not has_guarantees,
+    rules: dict[str, bool] = {
+        Objection(UNPROTECTED_MARKET): not has_guarantees,
         "No part of the prize is guaranteed, and the host can call the competition off until it releases the test "
         "set.": has_guarantees and not guaranteed,
-        "The guaranteed part of the prize is smaller than the bond. The winner may earn no more than that part, and "
-        "the host loses no more by withholding the test set.": 0 < guaranteed < project.bond,
+        Objection(
+            "The guaranteed part of the prize is smaller than the bond. The winner may earn no more than that part, "
+            "and the host loses no more by withholding the test set."
+        ): 0 < guaranteed < project.bond,
         "The guaranteed part is paid only for a statistically proven gain, so an entry that beats the baseline can "
         "earn nothing.": guaranteed > 0 and await _has_margin(reader, project_id),
-        "The bond is larger than the whole prize, and `resume` stakes it for you.": project.bond > project.max_reward,
-        "The test set is not sealed, so the host can still choose it.": not any(competition.seal),
+        Objection("The bond is larger than the whole prize, and `resume` stakes it for you."): project.bond
+        > project.max_reward,
+        Objection("The test set is not sealed, so the host can still choose it."): not any(competition.seal),
         "The bond is less than a twentieth of the prize, so false claims that delay yours are cheap.": (
             project.bond < project.max_reward // BOND_DIVISOR
         ),
@@ -64,7 +71,9 @@ async def fetch_weak_rules(reader: Reader, project_id: ProjectId) -> list[str]:
     metadata = await fetch_metadata(reader, project_id, await reader.market.fetch_project(project_id))
     if metadata and metadata.released_by:
         found.append(describe_keeper(metadata.released_by))
-    return found if competition.has_check else [*found, await describe_unchecked_sequence(reader.rpc, project)]
+    if not competition.has_check:
+        found.append(Objection(await describe_unchecked_sequence(reader.rpc, project)))
+    return found
 
 
 async def _has_margin(reader: Reader, project_id: ProjectId) -> bool:
@@ -72,17 +81,24 @@ async def _has_margin(reader: Reader, project_id: ProjectId) -> bool:
     return measure is not UNKNOWN_MEASURE and not measure.is_plain_gain
 
 
+async def fetch_needed_ether(reader: Reader, project: StoredProject, *, has_claimed: bool) -> Wei:
+    """Return the most ETH that a claimant needs until its entry is revealed, at today's gas price."""
+    if has_claimed:
+        return await fetch_max_cost(reader.rpc, gas_costs.TURN)
+    bond = project.bond if project.token == COIN else 0
+    return Wei(bond + await fetch_max_cost(reader.rpc, gas_costs.CLAIM, gas_costs.TURN))
+
+
 async def fetch_balance_warning(reader: Reader, account: Address, project: StoredProject, stage: Stage) -> str:
     """Return a warning if an account cannot pay for the steps that it has ahead in a competition, and else ""."""
     if not project.max_reward or stage.is_final or stage in (Stage.VERIFYING, Stage.REFUNDABLE):
         return ""
-    view, has_claimed = AccountView(reader.rpc, account), stage.is_bond_at_risk
-    gas = await fetch_max_cost(reader.rpc, gas_costs.TURN, *([] if has_claimed else [gas_costs.CLAIM]))
+    has_claimed = stage.is_bond_at_risk
     token, bond = await reader.tokens.fetch(project.token), Wei(0 if has_claimed else project.bond)
-    balance = await view.fetch_balance()
+    balance = await AccountView(reader.rpc, account).fetch_balance()
     if project.token != COIN and (held := await fetch_token_balance(reader.rpc, project.token, account)) < bond:
         holding = token.format(held)
-    elif balance < gas + (bond if project.token == COIN else 0):
+    elif balance < await fetch_needed_ether(reader, project, has_claimed=has_claimed):
         holding = ETH.format(balance)
     else:
         return ""

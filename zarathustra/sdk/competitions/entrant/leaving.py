@@ -276,7 +276,7 @@ def _list_holders(views: Sequence[RelayerView], preferences: Preferences, entrie
     if not all(map(preferences.is_left, needed)):
         return []
     wallet = preferences.payee.address if preferences.payee else None
-    paying = [view for view in views if view.pays(wallet) or not entries.has_prize]
+    paying = [view for view in views if wallet is None or view.pays(wallet) or not entries.has_prize]
     picks, elsewhere = find_picks(preferences, views), set(() if needed else entries.chosen)
     wanted = {view: _list_wanted(view, preferences, entries, picks) for view in paying if view.held >= elsewhere}
     return [view.url for view, tickets in wanted.items() if (tickets or view.held) and all(map(view.holds, tickets))]

@@ -25,9 +25,10 @@ from zarathustra.sdk.competitions.entrant.leaving import Leaver, fetch_release_k
 from zarathustra.sdk.competitions.entrant.local_models import LocalModels, is_intact
 from zarathustra.sdk.competitions.entrant.notes import send_note
 from zarathustra.sdk.competitions.entrant.payee import PrizeWallet
-from zarathustra.sdk.competitions.entrant.pending import set_pending
+from zarathustra.sdk.competitions.entrant.pending import replace_pending
 from zarathustra.sdk.competitions.entrant.positions import fetch_entries, fetch_registration, list_tickets
 from zarathustra.sdk.competitions.entrant.preferences import Preferences, PreferencesFile
+from zarathustra.sdk.competitions.entrant.privacy import STAYS_PRIVATE, may_be_private
 from zarathustra.sdk.competitions.entrant.registrar import Registrar
 from zarathustra.sdk.competitions.entrant.relay import Relay
 from zarathustra.sdk.competitions.entrant.relayer_views import WANTED_RELAYERS, fetch_views
@@ -35,6 +36,7 @@ from zarathustra.sdk.network.client import Client, Reader
 from zarathustra.sdk.network.relayers import list_relayers_of
 from zarathustra.sdk.projects.download import fetch_spec
 from zarathustra.sdk.projects.listing import fetch_published_metadata
+from zarathustra.sdk.projects.objections import Objection, Objector
 from zarathustra.sdk.projects.scoring import fetch_measure
 from zarathustra.sdk.projects.uploads import require_operator_uploads, validate_upload
 from zarathustra.sdk.submissions.contributor import create_entry_ticket, find_open_tickets, fit_to_project
@@ -69,6 +71,9 @@ class EntryOptions:
 
     With `pay_to`, relayers get the model now, encrypted, and send any prize to that wallet. Where encryption is not
     possible, one relayer gets the model as it is, unless `must_encrypt` is set. Later entries keep that wallet.
+    Without a wallet they get it too, payable to the account, unless `is_free` is False or the host runs one of them.
+
+    `force` accepts a competition whose rules can cost a true claim its bond, or make the guarantee worthless.
     """
 
     is_free: bool | None = None
@@ -79,6 +84,7 @@ class EntryOptions:
     contact: str | None = None
     note: str = ""
     join_code: str | None = field(default=None, repr=False)
+    force: bool = False
 
     def __post_init__(self) -> None:
         if self.pay_to is not None and not self.must_encrypt and self.is_free is False:
@@ -236,6 +242,9 @@ class _EntrySteps:
 
     async def save_options(self, cid: Cid) -> None:
         """Save the entrant's wishes before anything is sent, so that `resume` can finish an interrupted submission."""
+        if not self._options.is_private and await self._restores_private_entry(cid):
+            self._options = replace(self._options, is_private=True)
+            self._notify(Notice("private", STAYS_PRIVATE))
         await self._wallet.save(self._options.pay_to)
         await _save_preferences(self._client, self._file, self._project_id, self._competition, cid, self._options)
 
@@ -245,7 +254,8 @@ class _EntrySteps:
                 await self._prepare_upload(ticket)
             await self._registrar.register(ticket)
 
-        ticket = await _register(self._client, self._tickets, self._project_id, model, send, self._notify)
+        force = self._options.force
+        ticket = await _register(self._client, self._tickets, self._project_id, model, send, self._notify, force=force)
         if self._is_open:
             await self._registrar.register_copies(ticket)
         return ticket
@@ -305,6 +315,14 @@ class _EntrySteps:
             counts=bool(self._facts.get("counts", True)),
             pay_to=await self._check_wallet(preferences),
         )
+
+    async def _restores_private_entry(self, cid: Cid) -> bool:
+        """Return whether another machine has registered a model, possibly with hidden scores."""
+        is_ranked = bool(self._reader.network.relayers) and get_ruleset(self._competition).allows_relayers
+        if not is_ranked or find_open_tickets(self._client, self._tickets, self._project_id, cid):
+            return False
+        ticket = await create_entry_ticket(self._client, self._project_id, cid)
+        return await _is_registered(self._reader, ticket) and await may_be_private(self._reader, ticket)
 
     async def _check_wallet(self, preferences: Preferences) -> Address | None:
         """Return the wallet that this submission named, or with a warning the one that a later command has named."""
@@ -396,8 +414,8 @@ async def _save_preferences(
     elif known.payee is not None:
         should_leave = True
     else:
-        could_replace_left_entry = competition.is_by_invitation and is_served and options.is_free is not False
-        should_leave = could_replace_left_entry and await _has_uploaded_elsewhere(client, project_id)
+        acts_alone = options.is_free is False
+        should_leave = is_served and not acts_alone and await _has_independent_holder(client, project_id)
     is_encrypted = should_leave and await fetch_release_key(reader, project_id) is not None
 
     def add_entry(saved: Preferences) -> Preferences:
@@ -418,13 +436,14 @@ async def _save_preferences(
             await save_rule(reader, file, project_id)
 
 
-async def _has_uploaded_elsewhere(client: Client, project_id: ProjectId) -> bool:
-    """Return whether the relayers that would get an entry all have the account's wallet and an earlier entry.
+async def _has_independent_holder(client: Client, project_id: ProjectId) -> bool:
+    """Return whether a relayer would take an entry, and the host runs none of those that would get it.
 
-    The owner's relayer could read the entry, so its word never replaces the entrant's consent.
+    The host's relayer could read the entry, so that takes the entrant's consent.
     """
-    views, errors = await fetch_views(client.reader, project_id, client.address)
-    return not errors and all(view.held and view.pays(None) and not view.is_owner for view in views[:WANTED_RELAYERS])
+    views, _errors = await fetch_views(client.reader, project_id, client.address)
+    chosen = views[:WANTED_RELAYERS]
+    return any(view.offer.lends or view.held for view in chosen) and not any(view.is_owner for view in chosen)
 
 
 def _remove(cids: tuple[Cid, ...], cid: Cid) -> tuple[Cid, ...]:
@@ -473,9 +492,8 @@ async def register(
     model that really is better from getting the prize.
     """
     parameters = await fit_to_project(client.reader, project_id, parameters)
-    return await _register(
-        client, tickets, project_id, parameters, Registrar(client, tickets, project_id, notify).register, notify
-    )
+    send = Registrar(client, tickets, project_id, notify).register
+    return await _register(client, tickets, project_id, parameters, send, notify, force=True)
 
 
 async def _register(
@@ -485,6 +503,8 @@ async def _register(
     parameters: bytes,
     send: Callable[[Ticket], Awaitable[None]],
     notify: Notify,
+    *,
+    force: bool,
 ) -> Ticket:
     cid, competition = compute_cid(parameters), await client.reader.holdout.fetch_competition(project_id)
     # A choice that is still queued can take a registered entry's slot.
@@ -501,10 +521,9 @@ async def _register(
         if not may_lose_slot:
             return known[0][1]
     await _validate_registration(client.reader, project_id, len(parameters))
-    for rule in await fetch_weak_rules(client.reader, project_id):
-        notify(build_warning(rule))
+    await _review_rules(client.reader, project_id, Objector(lambda text: notify(build_warning(text)), force))
     if may_lose_slot:  # before the ticket exists, because `resume` would take it for one that was replaced
-        set_pending(client, tickets, project_id, notify, (known[0][1] if known else derived).commitment)
+        await replace_pending(client, tickets, project_id, notify, (known[0][1] if known else derived).commitment)
     if is_new := not known:
         known = [tickets.create_once(derived, parameters, known=())]
     path, ticket = known[0]
@@ -515,6 +534,15 @@ async def _register(
             tickets.finish(path)  # otherwise a later `resume` would register it and might pay a bond
         raise
     return ticket
+
+
+async def _review_rules(reader: Reader, project_id: ProjectId, objector: Objector) -> None:
+    rules = await fetch_weak_rules(reader, project_id)
+    for rule in rules:
+        if not isinstance(rule, Objection):
+            objector.warn(rule)
+    if objections := [rule for rule in rules if isinstance(rule, Objection)]:
+        objector.object_to(Reason.BAD_TERMS, " ".join(objections))
 
 
 def _restore_file(tickets: TicketFolder, ticket: Ticket, parameters: bytes) -> None:

@@ -8,7 +8,7 @@ from zarathustra.core.types import Cid, ProjectId
 from zarathustra.files.reading import read_file
 from zarathustra.files.user_files import write_file
 from zarathustra.formats.limits import MAX_PARAMETERS_BYTES
-from zarathustra.formats.metadata import MAX_BYTES, parse_metadata
+from zarathustra.formats.metadata import MAX_BYTES
 from zarathustra.formats.spec import ProjectSpec
 from zarathustra.sdk.network.client import Reader
 from zarathustra.sdk.network.files import NetworkFiles
@@ -36,11 +36,6 @@ class _LocalFirst:
 def save_published_metadata(folder: Path, metadata: bytes) -> None:
     """Keep the metadata in its project's folder with the rules that `publish` adds. Raises Invalid(UNREADABLE)."""
     write_file(folder / PUBLISHED / f"{compute_cid(metadata)}.json", metadata)
-
-
-def has_kept_test_set(folder: Path) -> bool:
-    """Return whether a class was published from this folder with labels that were to stay on the host's machine."""
-    return any(not parse_metadata(one).released_by for one in _load_published_metadata(folder))
 
 
 def _load_published_metadata(folder: Path) -> list[bytes]:

@@ -30,6 +30,7 @@ class GradingOptions:
     """The options of `project grades`."""
 
     key: str | None = None
+    force: bool = False
     test_set: Path | None = None
     folder: Path | None = None
     save_entries: Path | None = None
@@ -49,7 +50,15 @@ async def grade_class(
     try:
         save = await _open_saver(client.reader, project_id, options.save_entries) if options.save_entries else None
         grades = await fetch_grades(
-            client, project_id, people, key=options.key, test_set=test_set, late=options.late, save=save, notify=notify
+            client,
+            project_id,
+            people,
+            key=options.key,
+            force=options.force,
+            test_set=test_set,
+            late=options.late,
+            save=save,
+            notify=notify,
         )
     except Retry as error:
         if error.reason is Reason.UNAVAILABLE:

@@ -12,6 +12,7 @@ from zarathustra.formats.preprocessing import fold_text
 from zarathustra.sdk.competitions.host.roster_records import RosterRecord
 from zarathustra.sdk.competitions.host.roster_rows import Person, Roster
 from zarathustra.sdk.competitions.host.roster_tables import EMAIL, RosterTable, normalize_heading
+from zarathustra.sdk.projects.objections import Objection
 
 FULL_NAME: Final = "full name"  # stands for a column, because a name can be spread over two
 MIN_PLAIN_ID_LENGTH: Final = 5  # a shorter value under "ID" may be a seat or a place in a group
@@ -20,7 +21,10 @@ NO_NAMES: Final = (
     "No column of names was found, so nothing would show if a student's key went to another. If the roster has names, "
     "head their column 'Name'."
 )
-ROW_NUMBERS: Final = "The keys look like row numbers. If a student's number changes, the grade goes to somebody else."
+ROW_NUMBERS: Final = Objection(
+    "The IDs look like row numbers. If a student's number changes, the grade goes to somebody else. Unless you have "
+    "sent codes already, delete that column."
+)
 
 
 @dataclass(frozen=True)
@@ -68,7 +72,9 @@ def assign_earlier_keys(roster: Roster) -> KeyedRoster:
         if key := roster.earlier_keys.get(one.line) or one.email or one.id or one.name:
             people.append(replace(one, key=key, name=one.name or key))
         else:
-            warnings.append(f"Line {one.line} is left out, because it has no name, ID or e-mail address.")
+            warnings.append(Objection(f"Line {one.line} gets no code. Add a name, an ID or an e-mail address."))
+    if all(one.key == one.id for one in people) and _are_row_numbers([one.key for one in people]):
+        warnings.append(ROW_NUMBERS)
     rule = _describe_earlier_keys(people)
     return _finish(replace(roster, warnings=warnings), people, rule, remedy="give each person their own e-mail or ID")
 
@@ -172,7 +178,6 @@ def _describe_source(person: Person) -> str:
 def _finish(roster: Roster, people: Sequence[Person], rule: str, *, remedy: str) -> KeyedRoster:
     """Merge the rows of a student who is in two sections, and refuse two people with one key."""
     unique: dict[str, Person] = {}
-    warnings = list(roster.warnings)
     for person in people:
         first = unique.setdefault(fold_text(person.key), person)
         if first is person:
@@ -181,7 +186,4 @@ def _finish(roster: Roster, people: Sequence[Person], rule: str, *, remedy: str)
         if first != person or may_be_namesake:
             count = sum(fold_text(one.key) == fold_text(person.key) for one in people)
             raise Invalid(Reason.BAD_ARGUMENT, f"{person.key!r} is listed {count} times: {remedy}")
-        warnings.append(f"Line {person.line} is left out, because line {first.line} has {person.name} already.")
-    if roster.table and _are_row_numbers([one.key for one in people]):
-        warnings.append(ROW_NUMBERS)
-    return KeyedRoster(list(unique.values()), rule, warnings)
+    return KeyedRoster(list(unique.values()), rule, roster.warnings)

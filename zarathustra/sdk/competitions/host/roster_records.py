@@ -15,6 +15,7 @@ from zarathustra.core.types import ProjectId
 from zarathustra.formats.preprocessing import fold_text
 from zarathustra.sdk.competitions.host.roster_rows import Person
 from zarathustra.sdk.competitions.host.roster_tables import EMAIL
+from zarathustra.sdk.projects.objections import Objection
 from zarathustra.system.atomic_files import PRIVATE, replace_file
 from zarathustra.system.config_folder import find_folder
 
@@ -24,7 +25,7 @@ PARTIAL_FORMAT: Final = "roster-record/2"  # the same fields, for a record that 
 
 @dataclass(frozen=True)
 class RosterRecord:
-    """The name under which each case-folded key was first invited, and the heading of the latest key column.
+    """The name under which each case-folded key was last invited, and the heading of the latest key column.
 
     A record `is_partial` if it was started after students had entered, so their links came from another roster.
     """
@@ -39,9 +40,13 @@ class RosterRecord:
         keys = {fold_text(one.key) for one in people}
         return [Person(name, key=key) for key, name in self.names.items() if key not in keys]
 
-    def check(self, people: Sequence[Person]) -> list[str]:
-        """Return a warning for each changed name or key. Raises Invalid if a key has moved to another student."""
-        return [*self._check_names(people), *self._check_keys(people), *self._check_namesakes(people)]
+    def has_all(self, people: Sequence[Person]) -> bool:
+        """Return whether everybody's link has been issued before."""
+        return all(fold_text(one.key) in self.names for one in people)
+
+    def check_newcomers(self, people: Sequence[Person]) -> list[Objection]:
+        """Return an objection for each student who would get a second link, or share one with a namesake."""
+        return [*self._check_keys(people), *self._check_namesakes(people)]
 
     def check_absent(self, people: Sequence[Person]) -> list[str]:
         """Return a warning if a roster's file lacks somebody who was invited, because their key may have changed."""
@@ -64,7 +69,8 @@ class RosterRecord:
             f"the machine on which you first ran `invite` to {self.path.parent}."
         ]
 
-    def _check_names(self, people: Sequence[Person]) -> Iterator[str]:
+    def check_names(self, people: Sequence[Person]) -> Iterator[Objection]:
+        """Yield an objection for each key that may have passed to another student."""
         recorded, listed = set(map(identify_name, self.names.values())), {identify_name(one.name) for one in people}
         for person in people:
             earlier = self.names.get(fold_text(person.key), person.name)
@@ -72,35 +78,36 @@ class RosterRecord:
             stand_ins = set(map(identify_name, (person.key, person.id, person.email)))  # shown for a row without a name
             if before == now or stand_ins & {before, now}:
                 continue
-            change = f"{person.key!r} was {earlier} when you invited, and is now {person.name}"
             has_moved = before in listed or now in recorded
-            is_reassigned_id = before.isdisjoint(now) and not EMAIL.fullmatch(person.key)
-            if has_moved or is_reassigned_id:
-                remedy = f"Restore the earlier values. If the new ones are right, delete {self.path}"
-                raise Invalid(Reason.BAD_ARGUMENT, f"{change}, who would get that link and grade. {remedy}")
-            yield f"{change}. Both have the same link and grade, so check that they are one person."
+            is_renamed = EMAIL.fullmatch(person.key) and not before.isdisjoint(now)  # as after a marriage
+            if has_moved or not is_renamed:
+                yield Objection(
+                    f"{person.key!r} was {earlier} when you invited, and is now {person.name}, who would get that link "
+                    "and grade. If these are two people, restore the earlier values."
+                )
 
-    def _check_keys(self, people: Sequence[Person]) -> Iterator[str]:
+    def _check_keys(self, people: Sequence[Person]) -> Iterator[Objection]:
         absent = {identify_name(one.name): one.key for one in self.list_absent(people)}
         for person in people:
             if fold_text(person.key) not in self.names and (earlier := absent.get(identify_name(person.name))):
                 change = f"{person.name} was invited as {earlier!r}, and is now listed as {person.key!r}"
-                yield f"{change}, which has another link. Entries under the earlier link do not move."
+                yield Objection(f"{change}, which has another link. Restore the earlier value, as entries do not move.")
 
-    def _check_namesakes(self, people: Sequence[Person]) -> Iterator[str]:
-        """Warn if names are the keys, and the roster of what looks like another section repeats one."""
+    def _check_namesakes(self, people: Sequence[Person]) -> Iterator[Objection]:
+        """Object if names are the keys, and the roster of what looks like another section repeats one."""
         known = [one for one in people if fold_text(one.key) in self.names]
         is_another_section = 2 * len(known) <= min(len(people), len(self.names))
         for person in known if is_another_section else ():
             if person.key == person.name and not (person.email or person.key == person.id):
-                yield f"You have invited {person.name} before. If that was a namesake, both share one link and grade."
+                yield Objection(
+                    f"You have invited {person.name} before. A namesake would share that link and grade, so list one "
+                    "differently, such as with a middle name."
+                )
 
     def save(self, people: Sequence[Person], column: str) -> None:
-        """Add a roster's new people to the file. Raises OSError.
-
-        A recorded name is never replaced, so `grades` warns of a changed name even if `invite` has done so already.
-        """
-        names = {fold_text(one.key): one.name for one in people} | dict(self.names)
+        """Add a roster's people to the file, under the names that the host has accepted. Raises OSError."""
+        named = {fold_text(one.key): one.name for one in people if one.name not in (one.key, one.id, one.email)}
+        names = {fold_text(one.key): one.name for one in people} | dict(self.names) | named
         document = {"format": PARTIAL_FORMAT if self.is_partial else FORMAT, "column": column, "names": names}
         self.path.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
         replace_file(self.path, json.dumps(document, indent=2).encode(), mode=PRIVATE)

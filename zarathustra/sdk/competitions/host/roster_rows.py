@@ -1,4 +1,4 @@
-"""Turns the rows of a roster file into people, with a warning for each row that names no student."""
+"""Turns the rows of a roster file into people, and reports anybody whom that may leave out."""
 
 import re
 from collections.abc import Iterator, Mapping, Sequence
@@ -18,12 +18,15 @@ from zarathustra.sdk.competitions.host.roster_tables import (
     list_lines,
     normalize_heading,
 )
+from zarathustra.sdk.projects.objections import Objection
 
 CANVAS_PLACEHOLDERS: Final = ("Points Possible", "Student, Test", "Test Student")
 BLACKBOARD_PREVIEW: Final = "_previewuser"  # ends the username of a teacher's test account
+FENCE: Final = re.compile(r"(```|~~~)[`~]*\w*")  # around a list that was copied from Markdown
 PARTNERS: Final = re.compile("partner|teammate|member")  # in a heading
 SUMMARY_LABELS: Final = ("total", "sum", "count", "average")
 ROW_LABELS: Final = ("Date", "Points", "Class average")  # of Google Classroom
+CROWDED_LINE: Final = "Line {line} has several e-mail addresses, but counts as one person. Give each a line."
 
 
 @dataclass(frozen=True)
@@ -45,7 +48,7 @@ class Roster:
     Attributes:
         table: The people's rows, or None for a plain list.
         earlier_keys: The keys of release 0.6.0, by line number.
-        warnings: A sentence for each part of the file that is left out, or may have been misread.
+        warnings: A sentence for each part of the file that may hide a student. An `Objection` is certain to.
     """
 
     people: Sequence[Person]
@@ -57,23 +60,25 @@ class Roster:
 def parse_roster(raw: bytes) -> Roster:
     """Parse a table, or else one name per line. Raises Invalid or NotUnicodeError if the file is unreadable."""
     text, warnings = decode_roster(raw)
-    table, lines = find_table(text), list_lines(text)
+    table = find_table(text)
+    lines = {line: content for line, content in list_lines(text).items() if not FENCE.fullmatch(content)}
     if table is None:
         crowded = [line for line, name in lines.items() if len(set(EMAIL.findall(name))) > 1]
-        warnings += [f"Line {line} has several e-mail addresses, but counts as one person." for line in crowded]
+        warnings += [Objection(CROWDED_LINE.format(line=line)) for line in crowded]
         return Roster([Person(name, line=line) for line, name in lines.items()], warnings=warnings)
-    people = _list_students(table)
+    table = replace(table, rows={line: row for line, row in table.rows.items() if line in lines})
+    people, labels = _list_students(table)
     rows = {one.line: table.rows[one.line] for one in people}
-    skipped = sorted({*table.title_lines, *table.rows} - rows.keys())
-    warnings += [f"Line {line} is left out, because it names no student: {lines[line][:60]}" for line in skipped]
+    doubtful = [line for line in table.title_lines if EMAIL.search(lines.get(line, ""))] + labels
+    warnings += [f"Line {line} is left out, because it seems to be a heading: {lines[line][:60]}" for line in doubtful]
     wrapped = [line for line, row in rows.items() if any(len(cell.splitlines()) > 1 for cell in row.values())]
     warnings += [f"A quoted cell in line {line} spans several lines. Check that it hides nobody." for line in wrapped]
     warnings += _check_partners(table, people)
     return Roster(people, replace(table, rows=rows), find_earlier_keys(text), warnings)
 
 
-def _check_partners(table: RosterTable, students: Sequence[Person]) -> Iterator[str]:
-    """Warn of lab partners whose addresses have no row of their own, as on a sign-up sheet for pairs."""
+def _check_partners(table: RosterTable, students: Sequence[Person]) -> Iterator[Objection]:
+    """Find lab partners whose addresses have no row of their own, as on a sign-up sheet for pairs."""
     listed = {fold_text(student.email) for student in students}
     for heading in table.headings:
         if not PARTNERS.search(normalize_heading(heading)):
@@ -81,24 +86,32 @@ def _check_partners(table: RosterTable, students: Sequence[Person]) -> Iterator[
         addresses = EMAIL.findall(" ".join(table.list_values(heading)))
         if unlisted := [address for address in addresses if fold_text(address) not in listed]:
             examples = ", ".join(map(repr, unlisted[:3]))
-            yield f"People under {heading!r}, such as {examples}, get no link or grade without a row of their own."
+            yield Objection(f"People under {heading!r}, such as {examples}, get no link or grade. Give each a row.")
 
 
-def _list_students(table: RosterTable) -> list[Person]:
-    """Return a person for each row, except for the dates, points, totals and test accounts that grade books add."""
+def _list_students(table: RosterTable) -> tuple[list[Person], list[int]]:
+    """Return a person for each row, except for the dates, points, totals and test accounts that grade books add.
+
+    Also return the lines that are taken for such labels only because of their position.
+    """
     columns = {name: table.find_columns(name) for name in HEADINGS} | {"email": table.find_email_columns()}
     if not (columns["name"] or columns["first"] or columns["last"]):
         columns["name"] = _guess_name_column(table)
     students: list[Person] = []
+    guessed_labels = []
     for line, cells in table.rows.items():
         person = _parse_row(line, cells, columns)
         lacks_identifier = bool(columns["email"] or columns["id"]) and not (person.email or person.id)
         # A label in any language stands above the first student, and fills at most one of two name columns.
         lacks_name = not person.name or (bool(columns["first"] and columns["last"]) and person.name in cells.values())
-        is_label = lacks_identifier and (person.name in ROW_LABELS or (lacks_name and not students))
-        if not is_label and not _is_summary(person) and not _is_test_account(person):
+        if (lacks_identifier and person.name in ROW_LABELS) or _is_summary(person) or _is_test_account(person):
+            continue
+        is_label = lacks_identifier and lacks_name and not students
+        if not is_label:
             students.append(person)
-    return students
+        elif person.name:
+            guessed_labels.append(line)
+    return students, guessed_labels
 
 
 def _is_summary(person: Person) -> bool:

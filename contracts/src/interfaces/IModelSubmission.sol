@@ -148,8 +148,9 @@ interface IModelSubmission is IDepositStop {
     ///      outcome is CANCELLED, which is free.
     function forfeit(uint256 projectId, uint32 index) external;
 
-    /// @notice Prepay further tasks for a pending challenger, at one fee each. Anyone may pay. A competition's check
-    ///         cannot be extended.
+    /// @notice Prepay further tasks for a pending challenger, at one fee each. In a sealed project, only the
+    ///         contributor may pay, unless a plain model is revealed. Elsewhere anyone may. A competition's check cannot
+    ///         be extended.
     /// @dev While a prepaid task is left, a revealed submission that would end without a verdict is reopened instead.
     ///      This works until the published `openUntil`, even in a closed project, and for at most 255 tasks in total.
     ///      The fee of a prepaid task that gets no verdict goes to the treasury. All other prepaid fees are credited to

@@ -132,7 +132,9 @@ abstract contract ContributorActions is OwnerActions {
         Book storage book = books[id];
         uint256 amount = tasks * book.fee;
         bytes memory call = abi.encodeCall(IModelSubmission.extend, (id, index, tasks));
-        (bool succeeded,) = attempt(stranger, address(submissions), fund(stranger, book.token, amount), call);
+        bool isOpenToAll = gatedUntil[id] != 0 || index == 0 || index >= book.count;
+        address sender = isOpenToAll ? stranger : submissionAt(id, index).contributor;
+        (bool succeeded,) = attempt(sender, address(submissions), fund(sender, book.token, amount), call);
         bool isDue = index != 0 && index < book.count && vm.getBlockNumber() < book.publishedUntil;
         if (succeeded != (isDue && isExact(book.token))) blame(5, "prepaying tasks");
         if (!succeeded) return;

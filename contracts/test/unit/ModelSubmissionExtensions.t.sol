@@ -65,14 +65,21 @@ contract ModelSubmissionExtensionsTest is MarketTest {
 
     function test_unrevealed_submission_is_fully_refunded_when_operators_are_too_few() public {
         expireHead(projectId);
-        vm.prank(carol);
+        vm.prank(bob);
         market.extend{value: FEE}(projectId, COPY, 1);
         center.setMood(FakeAttestationCenter.Mood.REFUSING);
         waitOutHead(projectId);
         market.advance(projectId, 1);
         assertFinal(projectId, COPY, Outcome.CANCELLED);
-        assertEq(creditOf(bob), BOND + FEE); // regardless of who paid
+        assertEq(creditOf(bob), BOND + FEE);
         assertSolvent();
+    }
+
+    function test_anyone_may_prepay_for_a_revealed_model_and_its_contributor_gets_the_refund() public {
+        vm.prank(carol);
+        market.extend{value: FEE}(projectId, ALICES, 1);
+        settleImproved(projectId);
+        _assertEnd(Outcome.IMPROVED, BOND + MAX_REWARD + FEE, 0);
     }
 
     /// @dev Attack: the owner closes the project, to get the public model for nothing.

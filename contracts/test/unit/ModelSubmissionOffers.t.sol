@@ -221,9 +221,19 @@ contract ModelSubmissionOffersTest is MarketTest {
         assertSolvent();
     }
 
+    /// @dev Attack: the owner buys hundreds of tasks, in whose proposals its evaluator spells out the model.
+    function test_owner_cannot_buy_tasks_for_a_model_before_or_after_its_offer() public {
+        uint32[2] memory indices = [submitSealed(id, alice, PRICE), commit(id, bob, BETTER)];
+        for (uint256 i = 0; i < indices.length; ++i) {
+            vm.expectRevert(abi.encodeWithSelector(IModelSubmission.NotContributor.selector, owner));
+            vm.prank(owner);
+            market.extend{value: FEE}(id, indices[i], 1);
+        }
+    }
+
     function test_price_survives_an_expiry_and_an_extension() public {
         uint32 index = submitSealed(id, alice, PRICE);
-        vm.prank(stranger);
+        vm.prank(alice);
         market.extend{value: FEE}(id, index, 1);
         for (uint256 i = 0; i < 2; ++i) {
             expireHead(id);

@@ -4,10 +4,11 @@ pragma solidity ^0.8.30;
 import {IHoldout} from "../../interfaces/IHoldout.sol";
 import {IModelSubmission} from "../../interfaces/IModelSubmission.sol";
 import {Extension, Ledger, Market, ProjectEntry} from "../../types/Market.sol";
-import {ProjectStatus} from "../../types/Types.sol";
+import {ProjectStatus, SubmissionStatus} from "../../types/Types.sol";
 import {Escrow} from "./Escrow.sol";
 import {Gates} from "./Gates.sol";
 import {Guarantees} from "./Guarantees.sol";
+import {Offers} from "./Offers.sol";
 import {Projects} from "./Projects.sol";
 import {Submissions} from "./Submissions.sol";
 
@@ -16,6 +17,7 @@ import {Submissions} from "./Submissions.sol";
 ///      expire and then win with a copy. The fees are paid in advance, so that the queue never waits for a payment.
 library Extensions {
     using Escrow for Ledger;
+    using Offers for ProjectEntry;
     using Projects for Market;
     using Projects for ProjectEntry;
 
@@ -26,6 +28,11 @@ library Extensions {
         bool isChallenger = index != Submissions.BASELINE && !Guarantees.isCheck(entry, index);
         if (!isPending || !isChallenger) revert IModelSubmission.BadParameter("index");
         if (block.number >= entry.publishedUntil()) revert IModelSubmission.ProjectNotOpen(projectId);
+        // Each task lets an evaluator write a few bytes of a sealed model into public scores, so its owner must not be
+        // able to buy more of them.
+        if (_mayBeSecret(entry, index) && msg.sender != entry.submissions[index].contributor) {
+            revert IModelSubmission.NotContributor(msg.sender);
+        }
         Extension storage extension = entry.extensions[index];
         if (tasks == 0 || tasks > Submissions.MAX_TASKS - extension.prepaid) {
             revert IModelSubmission.BadParameter("tasks");
@@ -69,5 +76,11 @@ library Extensions {
         if (fees == 0) return;
         address payee = Gates.payeeOf(entry, projectId, index);
         self.escrow.credit(payee, self.tokenOf(entry.project), fees * entry.project.fee);
+    }
+
+    /// @dev Return whether the submission is a sealed model, or can still be offered as one.
+    function _mayBeSecret(ProjectEntry storage entry, uint32 index) private view returns (bool) {
+        bool isCommitted = entry.submissions[index].status == SubmissionStatus.COMMITTED;
+        return entry.isSecret(index) || (isCommitted && entry.isSealed());
     }
 }

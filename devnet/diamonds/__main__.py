@@ -1,6 +1,6 @@
 """`python -m devnet.diamonds FOLDER`: the offline part of the demo's competition.
 
-The owner runs `project init --holdout 0.4 --prize "2 ETH"`, which trains the default baseline. The entrants fit models
+The owner runs `project init --holdout 0.45 --prize "2 ETH"`, which trains the default baseline. The entrants fit models
 of three libraries on the public rows, and import them. They beat the baseline with one derived column.
 """
 
@@ -64,18 +64,17 @@ def add_elongation(rows: DataFrame) -> DataFrame:
 
 
 def build_models() -> dict[str, Any]:
-    def encode() -> Any:
-        categories = (OneHotEncoder(handle_unknown="ignore"), make_column_selector(dtype_include="category"))
-        return make_column_transformer(categories, remainder=StandardScaler())
-
-    network = MLPClassifier(hidden_layer_sizes=(32,), learning_rate_init=0.01, early_stopping=True, random_state=0)
+    categories = (OneHotEncoder(handle_unknown="ignore"), make_column_selector(dtype_include="category"))
+    encoder = make_column_transformer(categories, remainder=StandardScaler())
+    proportions = make_column_transformer((StandardScaler(), ["depth", "table", "elongation"]))
+    network = MLPClassifier(hidden_layer_sizes=(32,), learning_rate_init=0.01, tol=0.002, random_state=0)
     xgboost = XGBClassifier(n_estimators=12, max_depth=3, enable_categorical=True)
     lightgbm = LGBMClassifier(n_estimators=70, learning_rate=0.06, num_leaves=10, n_jobs=1, verbose=-1)
     return {
-        NETWORK: make_pipeline(FunctionTransformer(add_elongation), encode(), network),
+        NETWORK: make_pipeline(FunctionTransformer(add_elongation), proportions, network),
         XGBOOST: make_pipeline(FunctionTransformer(add_elongation), xgboost),
         LIGHTGBM: make_pipeline(FunctionTransformer(add_elongation), lightgbm),
-        MEMORIZER: make_pipeline(encode(), DecisionTreeClassifier(random_state=0)),
+        MEMORIZER: make_pipeline(encoder, DecisionTreeClassifier(random_state=0)),
     }
 
 

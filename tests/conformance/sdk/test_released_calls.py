@@ -27,14 +27,13 @@ class Change:
 
 EXCEPTIONS: dict[str, Change] = {
     "one format": Change(
-        "Each kind of project is written in its newest format. Scores, splits and terms are the same.",
+        "Each kind of project is written in its newest format. That changes no score, split or term.",
         calls=(
             "table_of_prices",
             "table_with_two_classes",
             "table_without_a_prize_on_a_network",
             "table_with_groups_on_a_network",
             "table_for_a_class",
-            "table_with_the_owners_model",
             "table_for_prediction_files",
             "module_with_class_names",
             "module_with_id2label",
@@ -52,6 +51,32 @@ EXCEPTIONS: dict[str, Change] = {
             "continuous_with_the_owners_package",
         ),
         facts=("formats.evaluator",),
+    ),
+    "a secret seed": Change(
+        "With a public seed, an entrant who knows the table's order knows which rows are hidden.",
+        calls=(
+            "table_of_prices",
+            "table_with_two_classes",
+            "table_without_a_prize_on_a_network",
+            "command_for_a_table",
+        ),
+        facts=(
+            "split",
+            "scores.*",
+            "predict.first values",
+            "predict.probabilit*",
+            "onnx.outputs.probabilities.first *",
+        ),
+    ),
+    "a margin instead of a guarantee": Change(
+        "On so few hidden rows, a lucky copy of the baseline took the guaranteed part.",
+        calls=("table_with_groups_on_a_network", "command_for_a_table"),
+        facts=("*.guaranteed",),
+    ),
+    "the host's model needs the host's split": Change(
+        "A model that was fitted on hidden rows keeps every better entry from winning.",
+        calls=("table_with_the_owners_model",),
+        facts=("failure",),
     ),
     "a goal is required": Change(
         "The rule without a goal clips losses, so a far worse model could win.",

@@ -18,7 +18,7 @@ from zarathustra.core.types import ZERO32, ZERO_ADDRESS, Address
 
 RIVAL = Address(b"\x0b" * 20)
 HEAD, GENESIS_S = 100, 1_000_000
-BOND, ESCROW = "30", "1090"  # the baseline's evaluation cost 10
+BOND, FEE, ESCROW = "30", "10", "1090"  # the baseline's evaluation cost 10
 
 
 def commit(project: int, index: int, account: Address = CONTRIBUTOR) -> events.SubmissionCommitted:
@@ -33,7 +33,7 @@ def count_down(project: int, until: int) -> events.HeadWaits:
 CASES = {
     1: (
         [[commit(1, 1), count_down(1, HEAD + 50), events.ProjectClosed(1)]],
-        [("REVEAL", True, BOND)],
+        [("OFFER", True, FEE)],
         [("WITHDRAW_ESCROW", False, ESCROW)],
     ),
     2: ([[commit(2, 1), events.ProjectSuspended(2)]], [("CANCEL", True, BOND)], [("CLOSE", False, ESCROW)]),
@@ -42,10 +42,10 @@ CASES = {
         [("CANCEL", True, BOND)],
         [("TOP_UP", True, None), ("CLOSE", True, "480")],
     ),
-    4: ([[commit(4, 1), count_down(4, HEAD - 1)]], [("REVEAL", True, BOND)], [("EXPIRE", True, None)]),
+    4: ([[commit(4, 1), count_down(4, HEAD - 1)]], [("OFFER", True, FEE)], [("EXPIRE", True, None)]),
     5: (
         [[commit(5, 1, RIVAL), commit(5, 2), count_down(5, HEAD - 1)]],
-        [("EXPIRE", True, None), ("REVEAL", False, BOND)],
+        [("EXPIRE", True, None), ("OFFER", True, FEE)],
         [("EXPIRE", True, None)],
     ),
     6: ([[events.ProjectClosed(6)]], [], [("WITHDRAW_ESCROW", True, ESCROW)]),

@@ -49,6 +49,7 @@ NUMBERS, CHANCES = RANDOM.normal(size=ROWS) * 1e3, RANDOM.random(ROWS)
 BITS, WORDS = RANDOM.integers(0, 2, ROWS), RANDOM.choice(["cat", "Dog", "émeu, wild"], ROWS)
 ANSWERS = np.where(BITS, "Yes", "No")
 PAIR = {"0": 1 - CHANCES, "1": CHANCES}
+FIVE_CLASSES = np.random.default_rng(5).integers(0, 5, ROWS)
 
 
 def draw_probabilities(classes: Any) -> dict[str, Any]:
@@ -71,8 +72,8 @@ KINDS = {  # the metric, the labels and the predictions
     "class": ("accuracy", {"y": WORDS}, {"y": WORDS[::-1]}),
     "top class": ("accuracy", {"y": WORDS}, draw_probabilities(np.unique(WORDS))),
     "probabilities": ("log-loss", {"y": np.arange(ROWS) % 19}, draw_probabilities(range(19))),
-    "ranking": ("map@3", {"y": np.arange(ROWS) % 5}, {"y": np.resize(["1", "4 0.0", "2 3 1 2"], ROWS)}),
-    "ranking by class": ("map@3", {"y": np.arange(ROWS) % 5}, draw_probabilities(range(5))),
+    "ranking": ("map@3", {"y": FIVE_CLASSES}, {"y": np.resize(["1", "4 0.0", "2 3 1 2"], ROWS)}),
+    "ranking by class": ("map@3", {"y": FIVE_CLASSES}, draw_probabilities(range(5))),
 }
 CELLS = [
     "",

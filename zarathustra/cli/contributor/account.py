@@ -28,12 +28,12 @@ from zarathustra.cli.context import (
     wrap,
 )
 from zarathustra.cli.contributor.notices import print_notice
-from zarathustra.cli.contributor.session import tickets_option
 from zarathustra.cli.help_layout import SectionedGroup
 from zarathustra.cli.history_gaps import build_gap_warning
 from zarathustra.cli.json_fields import add_amounts
 from zarathustra.cli.reader.config import IS_PRIVATE, NETWORK_SOURCE, NetworkSource, private_option
 from zarathustra.cli.running import act, read
+from zarathustra.cli.tickets import tickets_option
 from zarathustra.core.decoding import decode_leniently
 from zarathustra.core.errors import Invalid
 from zarathustra.core.events import Credited, Withdrawn

@@ -6,8 +6,8 @@ import click
 
 from zarathustra.cli.context import ID, Account, Steps, echo_json, echo_table, is_account_explicit, signing_options
 from zarathustra.cli.contributor.notices import print_notice
-from zarathustra.cli.contributor.session import tickets_option
 from zarathustra.cli.running import act
+from zarathustra.cli.tickets import tickets_option
 from zarathustra.core.types import Cid, ProjectId
 from zarathustra.sdk.competitions.entrant.choosing import choose_entries
 from zarathustra.sdk.competitions.entrant.joining import confirm_student

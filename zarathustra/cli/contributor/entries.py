@@ -19,8 +19,8 @@ from zarathustra.cli.context import (
     signing_options,
 )
 from zarathustra.cli.contributor.checking import ModelFile, min_reward_option, model_argument, prepare_model
-from zarathustra.cli.contributor.session import tickets_option
 from zarathustra.cli.running import act, read
+from zarathustra.cli.tickets import tickets_option
 from zarathustra.core.types import Address, ProjectId
 from zarathustra.files.user_files import reserve_file
 from zarathustra.sdk.network.config import Network

@@ -21,11 +21,12 @@ from zarathustra.cli.context import (
 )
 from zarathustra.cli.contributor.follow import format_signed_gain
 from zarathustra.cli.contributor.notices import print_notice
-from zarathustra.cli.contributor.session import GO_ON, tickets_option
+from zarathustra.cli.contributor.session import GO_ON
 from zarathustra.cli.errors import describe_error, to_document
 from zarathustra.cli.json_fields import describe_verdict
 from zarathustra.cli.output import echo_plain, echo_warning
 from zarathustra.cli.running import read
+from zarathustra.cli.tickets import tickets_option
 from zarathustra.core.errors import Invalid
 from zarathustra.core.outcomes import SCORED
 from zarathustra.core.project import SubmissionStatus

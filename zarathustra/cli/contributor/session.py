@@ -13,7 +13,7 @@ import click
 
 from zarathustra.chain.block_time import ETHEREUM_BLOCK_SECONDS, fetch_block_seconds
 from zarathustra.cli import INTERRUPTED
-from zarathustra.cli.context import FOLDER, F, echo_json
+from zarathustra.cli.context import echo_json
 from zarathustra.core.competition import Phase
 from zarathustra.core.errors import Retry, ZarathustraError
 from zarathustra.core.formatting.dates import format_blocks, format_date
@@ -28,27 +28,9 @@ from zarathustra.sdk.submissions.flow import Standing, fetch_standing
 from zarathustra.sdk.submissions.tickets import OpenTickets, Ticket, TicketFolder
 from zarathustra.signing.ecdsa import compute_address
 from zarathustra.signing.keys import EcdsaSecretKey
-from zarathustra.system.config_folder import find_folder
 
 EXPLAIN_SECONDS: Final = 15.0
 GO_ON: Final = "zarathustra submission resume"
-
-
-def tickets_option(command: F) -> F:
-    """Add the --tickets option: the folder with the secrets for revealing submissions, passed as a `TicketFolder`."""
-
-    def open_ticket_folder(_context: click.Context, _parameter: click.Parameter, value: Path | None) -> TicketFolder:
-        return TicketFolder(value or find_folder() / "tickets")
-
-    option = click.option(
-        "--tickets",
-        envvar="ZARATHUSTRA_TICKETS",
-        type=FOLDER,
-        callback=open_ticket_folder,
-        help="The folder for tickets, the files needed to reveal your entries. By default, zarathustra/tickets in "
-        "$XDG_CONFIG_HOME or ~/.config.",
-    )
-    return option(command)
 
 
 @dataclass(frozen=True)

@@ -18,7 +18,8 @@ from zarathustra.cli.context import (
     network_option,
 )
 from zarathustra.cli.contributor.notices import print_notice, print_reveal
-from zarathustra.cli.contributor.session import Session, describe_standing, tickets_option
+from zarathustra.cli.contributor.session import Session, describe_standing
+from zarathustra.cli.tickets import tickets_option
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import SubmissionIndex

@@ -29,10 +29,11 @@ from zarathustra.cli.contributor.competition import compete, register_model
 from zarathustra.cli.contributor.free_entry import create_entrant, entry_options, payer_option
 from zarathustra.cli.contributor.notices import INDENT, print_engine_warning, print_notice
 from zarathustra.cli.contributor.resuming import Resumer, follow_submission, print_commit_progress
-from zarathustra.cli.contributor.session import Session, is_interruption, tickets_option
+from zarathustra.cli.contributor.session import Session, is_interruption
 from zarathustra.cli.errors import find_status
 from zarathustra.cli.help_layout import SectionedCommand
 from zarathustra.cli.running import read
+from zarathustra.cli.tickets import tickets_option
 from zarathustra.core.errors import Invalid
 from zarathustra.core.types import ProjectId
 from zarathustra.sdk.competitions.entrant.joining import confirm_student

@@ -5,8 +5,8 @@ from pathlib import Path
 import click
 
 from zarathustra.cli.context import FILE, ID, INDEX, Account, echo_command_result, signing_options
-from zarathustra.cli.contributor.session import tickets_option
 from zarathustra.cli.running import act
+from zarathustra.cli.tickets import tickets_option
 from zarathustra.core.types import ProjectId
 from zarathustra.files.user_files import read_text
 from zarathustra.formats.posts import MAX_WRITE_UP_BYTES

@@ -8,8 +8,8 @@ import click
 
 from zarathustra.chain.market import BASELINE_INDEX
 from zarathustra.cli.context import ID, INDEX, NEW_FILE, echo_command_result, json_option, network_option
-from zarathustra.cli.contributor.session import tickets_option
 from zarathustra.cli.running import read
+from zarathustra.cli.tickets import tickets_option
 from zarathustra.core.types import ProjectId, SubmissionIndex
 from zarathustra.files.reading import read_file
 from zarathustra.files.user_files import write_file

@@ -88,7 +88,8 @@ class SiblingCheck:
 
     async def _fetch_siblings(self) -> list[Sibling]:
         """Return the projects whose champions must be scored, newest first."""
-        siblings, baseline = [], compute_cid(self.artefacts.parameters)
+        siblings: list[Sibling] = []
+        baseline = compute_cid(self.artefacts.parameters)
         for warning in await fetch_market_warnings(self.reader):
             self.objector.warn(warning)
         for project_id, stored in (await self.reader.market.fetch_projects_of(self.owner)).items():

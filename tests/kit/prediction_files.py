@@ -38,7 +38,7 @@ def write_data(folder: Path) -> Path:
 def build(folder: Path, solution, **options) -> Draft:
     """Build a competition. A prize needs the host's predictions, which by default are those of `make_baseline`."""
     if "prize" in options and "model" not in options:
-        options["model"] = make_baseline(solution, "y" if "y" in solution else "churn")
+        options["model"] = make_baseline(solution, "y" if "y" in solution else solution.columns[1])
     return build_competition(write_data(folder), Options(deadline=DEADLINE, solution=solution, **options))
 
 

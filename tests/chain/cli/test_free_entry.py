@@ -50,6 +50,7 @@ from zarathustra.signing.keystore import KeystoreCost, save_ecdsa_keystore
 pytest_plugins = ["tests.kit.chain.anvil_fixture"]
 
 INIT = "project init waves --data waves.csv --target y --baseline linear --holdout 0.3 --deadline 2d"
+INIT_GUARANTEED = f"{INIT} --holdout 0.5 --prize '500 USDC'"  # enough hidden rows for a small margin
 INIT_PREDICTIONS = (
     "project init guess --predictions --data files --solution solution.csv --baseline-file baseline.csv "
     "--deadline 30d --prize '500 USDC'"
@@ -145,7 +146,7 @@ async def test_one_command_puts_the_prize_into_the_wallet(network: Network) -> N
     async def is_paid() -> bool:
         return await fetch_token_balance(contest.market.rpc, network.token, bytes.fromhex(WALLET[2:])) == 500 * 10**6
 
-    run, contest = network.run, await network.publish(f"{INIT} --prize '500 USDC'")
+    run, contest = network.run, await network.publish(INIT_GUARANTEED)
     assert "--pay-to YOUR_WALLET" in network.read_brief()
     entered = await run("ada", f"submission submit 1 good.txt --pay-to {WALLET} --note '60 trees'")
     assert f"prize goes to {WALLET}" in entered
@@ -230,7 +231,7 @@ async def test_class_joins_by_code_chooses_its_entries_and_is_ranked_without_a_c
 async def test_entrant_without_a_key_or_coins_sees_its_place_and_receives_the_prize(
     network: Network, monkeypatch
 ) -> None:
-    run, contest = network.run, await network.publish(f"{INIT} --prize '500 USDC'")
+    run, contest = network.run, await network.publish(INIT_GUARANTEED)
     assert "free through a relayer" in await run("ada", "submission quote 1")
     assert "You need no key and no ETH" in network.read_brief()
     monkeypatch.setenv("XDG_CONFIG_HOME", str(contest.folder / "bob"))

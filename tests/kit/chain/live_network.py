@@ -47,5 +47,17 @@ async def _run(url: str, folder: Path, started: "Future[NetworkFile]", stop: Eve
         while not stop.is_set():
             for task_id in await reader.fetch_open_tasks():
                 task = await reader.fetch_task(task_id)
-                await certify_and_publish(market, file.network, IMPROVED if task.submission_index else Verdict())
+                await certify_and_publish(market, file.network, await _choose_verdict(market, task))
             await asyncio.sleep(POLL_SECONDS)
+
+
+async def _choose_verdict(market, task) -> Verdict:
+    """Return a baseline's verdict, or a win whose reward reaches the offer's price."""
+    if not task.submission_index:
+        return Verdict()
+    offer = await market.reader.fetch_offer(task.project_id, task.submission_index)
+    rate = (await market.reader.fetch_stored_project(task.project_id)).reward_rate
+    lacking = max(0, offer.price // rate + 1 - IMPROVED.gain_lower_bound) if offer and rate else 0
+    return Verdict(
+        challenger_score=IMPROVED.challenger_score + lacking, gain_lower_bound=IMPROVED.gain_lower_bound + lacking
+    )

@@ -252,3 +252,21 @@ def evaluate_with_library(model, make, rng, count=4):
         venv = VecNormalize(venv, training=False, norm_reward=False, **settings)
         venv.obs_rms = trained.obs_rms
     return evaluate_policy(model, venv, count, warn=False)[0]
+
+
+class Levels(gym.Env):
+    """A curriculum whose second level opens after more right answers than a short episode has steps."""
+
+    observation_space, action_space = gym.spaces.Box(0, 2, (1,)), gym.spaces.Discrete(2)
+    level = right = 0
+
+    def reset(self, *, seed=None, options=None):
+        super().reset(seed=seed)
+        if self.right >= 11:
+            self.level = 1
+        self.right = 0
+        return self.np_random.random(1, "float32"), {}
+
+    def step(self, action):
+        self.right += action == self.level
+        return self.np_random.random(1, "float32"), float(action == self.level), False, False, {}

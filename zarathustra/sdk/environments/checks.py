@@ -8,7 +8,7 @@ from typing import Any, Final
 
 from zarathustra.converters.modules.vec_envs import is_reloaded, list_unknown_wrappers
 from zarathustra.files.sb3 import is_sb3_model
-from zarathustra.sdk.environments import independence, own_score, training_environment, unseeded
+from zarathustra.sdk.environments import carry_over, independence, own_score, training_environment, unseeded
 from zarathustra.sdk.environments.episodes import Episodes
 from zarathustra.sdk.environments.evaluator import EnvironmentTest
 from zarathustra.sdk.environments.playing import Player
@@ -22,6 +22,7 @@ def validate_environment(test: EnvironmentTest, make: Callable[[], Any]) -> None
     player, published = _build_player(test), partial(test.code.opening, "make_env")
     independence.require_independent_episodes(player, published, test.count)
     unseeded.require_same_episodes_without_seed(player, published)
+    carry_over.require_no_carry_over(player, published, test.file.source)
     independence.require_varied_episodes(player, published)
     independence.require_same_environment(player, partial(opening, make), published)
 

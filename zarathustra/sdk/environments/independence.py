@@ -1,7 +1,7 @@
 """Checks that an episode depends on its seed and its actions alone, because operators build a new environment for each.
 
-The checks play the owner's environment and compare records. They do not inspect it, so a counter that changes nothing
-passes.
+The checks play the owner's environment and compare records. A counter that changes nothing passes. State that these
+episodes never change is left to `carry_over`.
 """
 
 from collections.abc import Callable, Iterable, Iterator

@@ -25,6 +25,11 @@ def test_dependent_or_fixed_episodes_are_refused_even_with_sampled_actions(kit, 
         kit.check(nn.Linear(4, 2), getattr(kit, name), sample=True)
 
 
+def test_curriculum_that_no_policy_at_hand_unlocks_is_refused(kit):
+    with pytest.raises(Invalid, match="keeps `level` from one episode to the next"):
+        kit.check(nn.Linear(1, 2), kit.Levels, max_steps=4)
+
+
 def test_class_that_was_changed_after_its_definition_is_refused(kit, monkeypatch):
     monkeypatch.setattr(kit.Matching, "step", lambda env, _action: (env.shown, 1.0, False, False, {}))
     monkeypatch.setattr(kit.Matching.step, "__module__", "elsewhere")

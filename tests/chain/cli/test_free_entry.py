@@ -50,7 +50,7 @@ from zarathustra.signing.keystore import KeystoreCost, save_ecdsa_keystore
 pytest_plugins = ["tests.kit.chain.anvil_fixture"]
 
 INIT = "project init waves --data waves.csv --target y --baseline linear --holdout 0.3 --deadline 2d"
-INIT_GUARANTEED = f"{INIT} --holdout 0.5 --prize '500 USDC'"  # enough hidden rows for a small margin
+NO_GUARANTEE = "warning No part of the prize is guaranteed"  # this table's margin against luck is too large for one
 INIT_PREDICTIONS = (
     "project init guess --predictions --data files --solution solution.csv --baseline-file baseline.csv "
     "--deadline 30d --prize '500 USDC'"
@@ -146,12 +146,12 @@ async def test_one_command_puts_the_prize_into_the_wallet(network: Network) -> N
     async def is_paid() -> bool:
         return await fetch_token_balance(contest.market.rpc, network.token, bytes.fromhex(WALLET[2:])) == 500 * 10**6
 
-    run, contest = network.run, await network.publish(INIT_GUARANTEED)
+    run, contest = network.run, await network.publish(f"{INIT} --prize '500 USDC'")
     assert "--pay-to YOUR_WALLET" in network.read_brief()
     entered = await run("ada", f"submission submit 1 good.txt --pay-to {WALLET} --note '60 trees'")
     assert f"prize goes to {WALLET}" in entered
     assert "You do not have to come back, as long as" in entered
-    assert "warning" not in entered
+    assert (entered.count("warning"), NO_GUARANTEE in entered) == (1, True)
     assert "You do not have to come back" in await run("ada", "submission list")
     assert "at most 200" in await run("ada", f"submission submit 1 poor.txt --note {'x' * 201}", status=1)
     worse = await run("ada", f"submission submit 1 poor.txt --force --pay-to {WALLET}")
@@ -231,7 +231,7 @@ async def test_class_joins_by_code_chooses_its_entries_and_is_ranked_without_a_c
 async def test_entrant_without_a_key_or_coins_sees_its_place_and_receives_the_prize(
     network: Network, monkeypatch
 ) -> None:
-    run, contest = network.run, await network.publish(INIT_GUARANTEED)
+    run, contest = network.run, await network.publish(f"{INIT} --prize '500 USDC'")
     assert "free through a relayer" in await run("ada", "submission quote 1")
     assert "You need no key and no ETH" in network.read_brief()
     monkeypatch.setenv("XDG_CONFIG_HOME", str(contest.folder / "bob"))
@@ -243,7 +243,7 @@ async def test_entrant_without_a_key_or_coins_sees_its_place_and_receives_the_pr
     entered = await run("ada", "submission submit 1 good.txt --name Ada")
     assert "account created 0x" in entered
     assert "on the public rows: place 1 of 2 registered Your entry is registered" in entered
-    assert "warning" not in entered
+    assert (entered.count("warning"), NO_GUARANTEE in entered) == (1, True)
     public = json.loads(await run("bob", "project leaderboard 1 --json"))["public"]
     assert [row["name"] for row in public["rows"]] == ["Ada", ""]
     assert "labels are secret" in await run("bob", "project leaderboard 1 --verify", status=1)

@@ -153,7 +153,7 @@ async def test_form_shows_the_wallet_that_another_browser_has_named_and_keeps_it
         await tab.evaluate(
             "upload.dataset.paysAccount = 'yes'"
         )  # as on a private network, where the default is the account
-        result = await scene.submit(write(1_000))
+        result = await scene.submit(write(1_000), answer="Submit anyway")
         assert f"goes to {wallet}" in result
         assert f"Your best that counts: {score} " in result
         await expect(tab.locator("#own-entries").get_by_role("cell", name=score, exact=True)).to_be_visible(

@@ -45,7 +45,7 @@ CASES = {
     4: ([[commit(4, 1), count_down(4, HEAD - 1)]], [("OFFER", True, FEE)], [("EXPIRE", True, None)]),
     5: (
         [[commit(5, 1, RIVAL), commit(5, 2), count_down(5, HEAD - 1)]],
-        [("EXPIRE", True, None), ("OFFER", True, FEE)],
+        [("OFFER", True, FEE), ("EXPIRE", True, None)],
         [("EXPIRE", True, None)],
     ),
     6: ([[events.ProjectClosed(6)]], [], [("WITHDRAW_ESCROW", True, ESCROW)]),
@@ -73,9 +73,9 @@ async def test_account_actions_list_amounts_and_deadlines_for_each_project_state
             page = (await site.ask(f"/accounts/0x{account.hex()}"))[2].decode()
             assert all(find_control(action) in page for action in actions if action.is_due)
 
-        assert [one.project_id for one in actions[:2]] == [4, 1]  # the earliest deadline comes first
+        assert [one.project_id for one in actions[:3]] == [5, 4, 1]  # the earliest deadline comes first
         assert "about 12 Jan 1970, 14:16 UTC" in page  # block 150
-        assert f'data-changes-at="{actions[1].date.isoformat()}"' in page
+        assert f'data-changes-at="{actions[2].date.isoformat()}"' in page
         assert b"<form method" not in await site.wait_for("/projects/8/enter", "You cannot enter from the browser")
 
 

@@ -34,7 +34,7 @@ def require_champion_key(project: Project) -> bytes | None:
 
 def _require_key(key: str | None, *, is_secret: bool) -> bytes | None:
     if is_secret:
-        raise Retry(Reason.UNAVAILABLE, KEY_AWAITED).with_own_remedy()
+        raise Retry(Reason.NO_KEY, KEY_AWAITED)
     return None if key is None else bytes.fromhex(key.removeprefix("0x"))
 
 

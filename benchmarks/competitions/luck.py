@@ -30,7 +30,7 @@ from typing import Final
 import numpy as np
 
 from benchmarks.competitions.luck_tables import OTHER_TABLES, TUNING_TABLES, Field, Table, load_field
-from benchmarks.competitions.variations import HiddenRows, flood, nudge
+from tests.kit.variations import HiddenRows, flood, nudge
 from zarathustra.core.competition import MAX_MARGIN
 from zarathustra.core.types import Micro, Wei
 from zarathustra.drafting.metric_choice import choose_scoring

@@ -20,7 +20,8 @@ Import these names from `zarathustra`. The [README](../../README.md) shows them 
 - Amounts are integers in wei (10¹⁸ wei are 1 ETH). Scores and gains are integers in millionths, and higher is better;
   `Measure` converts them to the metric's own unit. That conversion is linear only in a project without a goal, so
   use `to_value` and `to_gain`, and not `factor`. Dates are Unix seconds.
-- The library prints nothing. It logs to the standard logger `zarathustra`, and leaves your handlers alone.
+- The library prints progress and warnings on standard error. It logs to the standard logger `zarathustra`,
+  and leaves your handlers alone.
 - This page is the whole public API. All other modules and names, such as those in `zarathustra.sdk`, are internal and
   may change."""
 

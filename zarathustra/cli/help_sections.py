@@ -72,7 +72,7 @@ OPTIONS: Final[Mapping[str, Sections]] = {
         "Checks and prompts": "--no-check --other-server --wait --yes",
     },
     "project grades": {
-        "Students": "--names --count --key",
+        "Students": "--names --count --key --force",
         "Files to write": "--output --save-entries",
         "Scoring": "--late --test-set --folder",
         "Network and account": "--network --key-file --password-file",
@@ -91,7 +91,7 @@ OPTIONS: Final[Mapping[str, Sections]] = {
         "A competition or a class from your data": "--data --target --deadline --invited --entries --after",
         "Prize": "--prize --guaranteed --full-gain",
         "Hidden test set": "--holdout --group --time",
-        "Reading the data": "--extra-target --classes --drop --decimal --tokenizer --image-size",
+        "Reading the data": "--extra-target --classes --drop --keep --decimal --tokenizer --image-size",
         "Scoring": "--metric --positive-class --weight --python",
         "Baseline and allowed models": "--baseline --model --fixed-architecture --architecture",
         "Prediction files as entries": "--predictions --solution --id --extra-id --link",

@@ -80,7 +80,7 @@ class Reason(Enum):
     )
     BAD_SEAL = _parameters(
         "bad_seal",
-        "sealed model not accepted",
+        "sealed file not accepted",
         "The encrypted file is damaged, or was sealed for another submission or other operators; submit it again.",
     )
     NOT_FINITE = _parameters("not_finite", "NaN or infinity", "A parameter or an output is not a finite number.")
@@ -220,9 +220,9 @@ class Reason(Enum):
     )
     NOT_RECIPIENT = _task(
         "not_recipient",
-        "model not sealed for this operator",
-        "The model was sealed before this operator joined, changed its signing key or published its key for sealed "
-        "models, so it abstains. `zarathustra operator doctor` checks that key.",
+        "not sealed for this operator",
+        "The entry was sealed before this operator joined, changed its signing key or published its key for sealed "
+        "entries, so it abstains. `zarathustra operator doctor` checks that key.",
     )
     NOT_ENABLED = _task(
         "not_enabled",
@@ -345,13 +345,13 @@ class Reason(Enum):
     )
     SECRET_MODEL = _chain(
         "secret_model",
-        "the model is secret",
-        "A sealed model becomes public only if it wins. Until then, only its contributor and operators can read it.",
+        "the entry is secret",
+        "A sealed entry becomes public only if it wins. Until then, only its contributor and operators can read it.",
     )
     NO_KEY = _chain(
         "no_key",
-        "the winner's key is not published",
-        "A sealed model has won, and an operator or its contributor must still publish its key. Try again later.",
+        "winner's key not published",
+        "A sealed entry has won, and an operator or its contributor must still publish its key. Try again later.",
     )
     NEW_CHAMPION = _chain(
         "new_champion",

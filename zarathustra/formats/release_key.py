@@ -16,7 +16,6 @@ from nacl.public import PrivateKey, PublicKey, SealedBox
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import validate_length
-from zarathustra.formats.tensor_file import add_metadata, read_metadata
 
 FIELD: Final = "release_key"
 SALT_BYTES: Final = 32
@@ -39,6 +38,8 @@ def generate_key_pair() -> KeyPair:
 
 def embed_private_key(test_set: bytes, private_key: bytes) -> bytes:
     """Return the test set with the private key in its header. Raises Invalid(BAD_HEADER)."""
+    from zarathustra.formats.tensor_file import add_metadata  # imports NumPy, which most commands do without
+
     return add_metadata(test_set, {FIELD: private_key.hex()})
 
 
@@ -50,6 +51,8 @@ def find_private_key(test_set: bytes, public_key: bytes) -> bytes | None:
 
 def find_key_pair(test_set: bytes) -> KeyPair | None:
     """Return the key pair whose private half a test set holds, or None if it holds none."""
+    from zarathustra.formats.tensor_file import read_metadata
+
     try:
         text = read_metadata(test_set).get(FIELD, "")
     except Invalid:

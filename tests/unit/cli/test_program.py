@@ -41,7 +41,9 @@ def test_hosts_step_creates_a_hidden_test_set_and_a_prize(tmp_path: Path, monkey
     monkeypatch.chdir(tmp_path)
     monkeypatch.setenv("XDG_CONFIG_HOME", str(tmp_path))
     monkeypatch.delenv("ZARATHUSTRA_NETWORK", raising=False)
-    Path("rows.csv").write_text("x,COLUMN\n" + "".join(f"{row / 7},{row + row % 13}\n" for row in range(1000)))
+    Path("rows.csv").write_text(
+        "x,COLUMN\n" + "".join(f"{row / 7},{row + 3 * (row**2 % 401)}\n" for row in range(1000))
+    )
     (step,) = (step for step in FIRST_STEPS["To host one"] if step.startswith("project init"))
 
     result = CliRunner().invoke(cli, step.replace("\\\n", "").replace("FILE", "rows.csv"))

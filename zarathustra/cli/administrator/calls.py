@@ -10,6 +10,7 @@ from zarathustra.chain.governing.administration import AdminCall
 from zarathustra.chain.nodes.rpc import Rpc
 from zarathustra.cli.administrator.results import Result, describe, echo_result
 from zarathustra.cli.context import ADDRESS, HASH, Account, F, owner_options
+from zarathustra.cli.help_layout import CitingCommand
 from zarathustra.cli.running import run_with
 from zarathustra.core.types import Address, OperatorId, TaskId
 from zarathustra.sdk.administration.calls import (
@@ -116,7 +117,7 @@ def unpause(**options: Any) -> None:
     make_call(administration.unpause(), **options)
 
 
-@click.command()
+@click.command(cls=CitingCommand)
 @click.argument("task", type=HASH)
 @click.option("--overturned/--upheld", "is_overturned", default=None, help="Your ruling; required.")
 @call_options

@@ -6,6 +6,7 @@ from zarathustra.chain.nodes.quantities import format_data
 from zarathustra.chain.port import Receipt
 from zarathustra.cli.administrator.results import echo_receipt
 from zarathustra.cli.context import ID, INDEX, Account, signing_options
+from zarathustra.cli.help_layout import CitingCommand
 from zarathustra.cli.running import act
 from zarathustra.core.formatting.amounts import format_ether
 from zarathustra.core.types import ProjectId, SubmissionIndex, TaskId, Wei
@@ -14,7 +15,7 @@ from zarathustra.sdk.network.client import Client
 from zarathustra.sdk.network.config import Network
 
 
-@click.command()
+@click.command(cls=CitingCommand)
 @click.argument("project_id", type=ID)
 @click.argument("index", type=INDEX)
 @signing_options

@@ -88,7 +88,7 @@ async def _find_unrevealed(reader: Reader, session: Session, project_id: int, in
 @account_options
 @network_option
 def send(network: Network, account: Account, tickets: TicketFolder, file: Path) -> None:
-    """Send the offer in FILE at once, or a plain model's reveal at its turn. Your account pays only the gas."""
+    """Send the offer in FILE at once, or a plain entry's reveal at its turn. Your account pays only the gas."""
     signed, steps = load_reveal(file), Steps(as_json=False)
 
     async def send_and_print_reveal(client: Client) -> None:

@@ -64,7 +64,7 @@ extensions_option = click.option(
     "--max-extensions",
     type=click.IntRange(min=0),
     help="If operators give no verdict, pay one fee each for at most this many more evaluations to stay first in the "
-    "queue. By default, none for a sealed model, and otherwise as many as the bond would cover. In a competition, one "
+    "queue. By default, none for a sealed entry, and otherwise as many as the bond would cover. In a competition, one "
     "bond covers six of them, so more need further bonds, and the default is at most twelve.",
 )
 

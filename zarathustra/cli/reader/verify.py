@@ -8,6 +8,7 @@ import click
 
 from zarathustra.chain.market import BASELINE_INDEX
 from zarathustra.cli.context import ID, INDEX, NEW_FILE, echo_command_result, json_option, network_option
+from zarathustra.cli.help_layout import CitingCommand
 from zarathustra.cli.running import read
 from zarathustra.cli.tickets import tickets_option
 from zarathustra.core.types import ProjectId, SubmissionIndex
@@ -25,7 +26,7 @@ SCORES_SKIPPED: Final = (
 )
 
 
-@click.command()
+@click.command(cls=CitingCommand)
 @click.argument("subject", metavar="PROJECT_ID|RECEIPT")
 @click.argument("submission", type=INDEX, required=False)
 @click.option("--save", type=NEW_FILE, help="Also write a receipt file, which anyone can verify independently.")

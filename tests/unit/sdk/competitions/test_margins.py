@@ -11,7 +11,7 @@ import pytest
 from safetensors.numpy import load
 from scipy.special import log_softmax
 
-from benchmarks.competitions.variations import HiddenRows, flood, nudge
+from tests.kit.variations import HiddenRows, flood, nudge
 from zarathustra.core.competition import MAX_MARGIN
 from zarathustra.core.errors import Invalid
 from zarathustra.drafting.baselines.problem import find_scale

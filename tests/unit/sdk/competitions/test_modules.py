@@ -148,7 +148,9 @@ def test_known_validation_rows_and_a_replaced_baseline_get_warnings(tmp_path):
     assert check_project(tmp_path / "p").warnings == list(draft.warnings)
     weights = encode_weights(Classifier(1.5).state_dict(), draft.artefacts.spec.architecture)
     (tmp_path / "p" / "initial.safetensors").write_bytes(weights)
-    assert "If you have replaced it" in check_project(tmp_path / "p").warnings[0]
+    about_rows, about_baseline = check_project(tmp_path / "p").warnings
+    assert about_rows == draft.warnings[0]
+    assert "If you have replaced it" in about_baseline
 
 
 def test_groups_stay_together(tmp_path):

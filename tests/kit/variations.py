@@ -1,4 +1,4 @@
-"""The attacker of `luck`, which registers variations of a model and claims with the best after the release.
+"""The attacker of `benchmarks.competitions.luck`, which registers variations of a model and claims with the best.
 
 It shares no code with the product's estimate of luck. Outputs are a number, the second class's logit, or the logits of
 more classes.

@@ -75,6 +75,19 @@ def test_unmarked_rows_are_for_training_and_unusable_marks_are_refused(kind):
             build(mark, count, **by)
 
 
+def test_split_table_keeps_the_title_of_its_folder_if_the_target_is_the_same(tmp_path):
+    def init(folder, data, **changes):
+        init_competition(tmp_path / folder, tmp_path / data, replace(PREDICTIONS, **changes))
+        return json.loads((tmp_path / folder / "metadata.json").read_bytes())["title"]
+
+    make_rents(500).to_csv(tmp_path / "flats.csv", index=False)
+    assert init("draft", "flats.csv") == "Rent of flats"
+    assert init("corrected", "draft.split.csv") == "Rent of flats"
+    assert init("other", "draft.split.csv", target="area") == "Area of draft"
+    (tmp_path / "draft").rename(tmp_path / "moved")
+    assert init("alone", "draft.split.csv") == "Rent of draft"
+
+
 def test_hosts_corrections_are_never_overwritten(tmp_path):
     (saved := tmp_path / "rents.split.csv").write_text("corrected")
     with pytest.raises(Invalid, match="different split table"):

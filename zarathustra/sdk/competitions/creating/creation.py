@@ -45,7 +45,7 @@ from zarathustra.sdk.competitions.creating.hidden_rows import (
 )
 from zarathustra.sdk.competitions.creating.layout import Layout, lay_out_within_limits
 from zarathustra.sdk.competitions.creating.prediction_baseline import predict_test_file
-from zarathustra.sdk.competitions.creating.split_table import save_split
+from zarathustra.sdk.competitions.creating.split_table import keep_title, save_split
 from zarathustra.sdk.competitions.sealing import load_secrets
 from zarathustra.sdk.evaluation.label_check import check_labels
 from zarathustra.sdk.projects.folder import require_empty
@@ -74,7 +74,7 @@ def init_competition(folder: Path, data: Path | Any, options: Options) -> Draft:
     if hasattr(type(data), "lazy"):  # each run of a Polars query can order the rows differently
         data = cast(Any, data).lazy().collect()
     draft = build_competition(data, replace(options, secrets=load_secrets(folder)))
-    draft = save_split(folder, data, draft, options)
+    draft = save_split(folder, data, keep_title(data, draft), options)
     write_draft(folder, draft, options)
     return draft
 

@@ -1,15 +1,21 @@
-"""Saves the secret split table beside a competition's folder."""
+"""Saves the secret split table beside a competition's folder, and keeps the title in a project built from it."""
 
 from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
+from zarathustra.core.errors import Invalid
 from zarathustra.datasets.class_folders import SPLIT_FILE
 from zarathustra.drafting.options import Options
 from zarathustra.drafting.split_column import encode_folder_split, encode_split_table
-from zarathustra.formats.preprocessing import Tabular, parse_preprocessing
+from zarathustra.files.user_files import read_text
+from zarathustra.formats.metadata import MAX_BYTES as MAX_METADATA_BYTES
+from zarathustra.formats.metadata import parse_metadata, set_title
+from zarathustra.formats.preprocessing import MAX_BYTES as MAX_PREPROCESSING_BYTES
+from zarathustra.formats.preprocessing import Tabular, TextPreprocessing, parse_preprocessing
 from zarathustra.sdk.competitions.creating.drafts import Draft
-from zarathustra.sdk.projects.folder import locate_split_table, locate_test_set
+from zarathustra.sdk.projects.documents import read_document
+from zarathustra.sdk.projects.folder import METADATA, PREPROCESSING, locate_split_table, locate_test_set
 from zarathustra.sdk.templates.folders import write_secret
 
 
@@ -29,3 +35,26 @@ def save_split(folder: Path, data: Path | Any, draft: Draft, options: Options) -
         advice = "correct errors there"
     write_secret(path := locate_split_table(folder, suffix), content, "split table")
     return replace(draft, notes={**draft.notes, "split": f"saved in {path}: keep it secret, and {advice}"})
+
+
+def keep_title(data: Path | Any, draft: Draft) -> Draft:
+    """Give a draft that was built from `FOLDER.split.csv` the title of FOLDER, if both have the same target.
+
+    The default title comes from the data's file name, and a split table is named after its folder instead.
+    """
+    if not isinstance(data, Path) or Path(data.stem).suffix != ".split":
+        return draft
+    earlier, artefacts = data.parent / data.stem.removesuffix(".split"), draft.artefacts
+    try:
+        title = parse_metadata(read_document(earlier / METADATA, max_bytes=MAX_METADATA_BYTES)).title
+        preprocessing = read_text(earlier / PREPROCESSING, max_bytes=MAX_PREPROCESSING_BYTES).encode()
+        if _find_target_name(preprocessing) != _find_target_name(artefacts.preprocessing):
+            return draft
+    except Invalid:  # the host may have moved or deleted the folder
+        return draft
+    return replace(draft, artefacts=replace(artefacts, metadata=set_title(artefacts.metadata, title)))
+
+
+def _find_target_name(preprocessing: bytes) -> str | None:
+    parsed = parse_preprocessing(preprocessing)
+    return None if isinstance(parsed, TextPreprocessing) else parsed.target.name

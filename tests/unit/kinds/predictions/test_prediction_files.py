@@ -414,6 +414,17 @@ def test_unusable_solution_is_rejected_with_its_cause(tmp_path, solution, option
         build(tmp_path, solution, **options)
 
 
+def test_summary_names_the_rounded_baseline_that_its_prize_rule_starts_from(tmp_path):
+    solution = make_solution(y=NUMBERS)
+    draft = build(tmp_path, solution, prize="1 ETH")
+    published = draft.measure.format_value(parse_metadata(draft.artefacts.metadata).baseline_score)
+    exact = draft.measure.format_value(draft.estimates[-1].score)
+    assert published != exact
+    assert f"starts from {published}, " in draft.describe_gains()
+    assert f"its exact score, {exact}." in draft.describe_gains()
+    assert "starts from" not in build(tmp_path, solution, is_invited=True).describe_gains()
+
+
 def test_written_folder_loads_with_its_files_but_has_no_model_to_predict_with(tmp_path):
     link = DataLink("https://example.org/audio.tar", "ab" * 32)
     options = Options(deadline=DEADLINE, solution=make_solution(), links=[link], is_invited=True)

@@ -1,14 +1,18 @@
-"""Tests that `project close` asks only on a terminal, and only before it ends other people's entries."""
+"""Tests of when `project close` asks for confirmation, and when it warns that it has not saved the champion."""
 
 from functools import partial
 from inspect import unwrap
 from types import SimpleNamespace
+from unittest.mock import Mock
 
 import click
 import pytest
 from click.testing import CliRunner
 
 from zarathustra.cli.owner import escrow
+from zarathustra.core.errors import Invalid
+from zarathustra.core.reasons import Reason
+from zarathustra.sdk.inference.loading import NoModel
 
 
 @pytest.mark.parametrize(
@@ -32,3 +36,10 @@ def test_terminal_user_must_agree_to_what_closing_ends(monkeypatch, ends_entries
     result = CliRunner().invoke(click.Command("close", callback=close), input=answer)
     assert result.stderr.startswith("Its entries will never be graded.")
     assert (bool(sent), result.exit_code) == (is_closed, 0 if is_closed else 1)
+
+
+@pytest.mark.parametrize(("error", "warns"), [(NoModel, False), (Invalid, True)])
+def test_unsaved_champion_gets_a_warning_only_if_it_is_a_model(monkeypatch, capsys, error, warns):
+    monkeypatch.setattr(escrow, "read", Mock(side_effect=error(Reason.BAD_SETTING, "")))
+    escrow.keep_champion(None, 1)
+    assert ("cannot save a copy of the champion" in capsys.readouterr().err) == warns

@@ -17,7 +17,7 @@ from zarathustra.core.errors import Invalid, ZarathustraError
 from zarathustra.core.formatting.amounts import Token
 from zarathustra.core.types import ProjectId, Wei
 from zarathustra.sdk.competitions.host.closing import close_project, describe_closing, would_end_entries
-from zarathustra.sdk.inference.loading import fetch_predictor
+from zarathustra.sdk.inference.loading import NoModel, fetch_predictor
 from zarathustra.sdk.network.client import Client, Reader
 from zarathustra.sdk.network.config import Network
 from zarathustra.sdk.projects.champions import review_champions
@@ -101,6 +101,8 @@ def keep_champion(network: Network, project_id: ProjectId) -> None:
 
     try:
         read(network, load_winner)
+    except NoModel:
+        return
     except ZarathustraError as error:
         advice = f"run `zarathustra project pull {project_id}` while operators still keep it"
         click.echo(f"warning  cannot save a copy of the champion ({error.reason.code}): {advice}", err=True)

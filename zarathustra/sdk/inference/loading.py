@@ -55,6 +55,10 @@ from zarathustra.sdk.projects.scoring import is_in_competition
 from zarathustra.telemetry.user_warnings import warn_user
 
 
+class NoModel(Invalid):
+    """The competition's entries are files of predictions, so it has no model to load."""
+
+
 async def fetch_predictor(reader: Reader, project_id: ProjectId, champion: int | None = None) -> Predictor:
     """Return an earlier `champion`, or the current one, which is the baseline until a submission has won.
 
@@ -105,7 +109,7 @@ def _parse_model_preprocessing(raw: bytes) -> Supervised | TextPreprocessing:
     parsed = parse_preprocessing(raw)
     if isinstance(parsed, PredictionFiles):
         why = "this competition's entries are predictions for its test rows, so it has no model for new data"
-        raise Invalid(
+        raise NoModel(
             Reason.BAD_SETTING,
             f"{why}: `project leaderboard` (`project.fetch_leaderboards()` in Python) links to the winner's code "
             "once it is delivered",

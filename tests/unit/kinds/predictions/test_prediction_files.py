@@ -26,7 +26,7 @@ from zarathustra.kinds.predictions.entries import convert_predictions
 from zarathustra.kinds.predictions.restoring import restore_predictions
 from zarathustra.sdk.competitions.creating.creation import init_competition
 from zarathustra.sdk.evaluation.holdout import compute_unclipped_value, is_clipped, score_as_operators
-from zarathustra.sdk.inference.loading import load_predictor
+from zarathustra.sdk.inference.loading import NoModel, load_predictor
 from zarathustra.sdk.publishing.folders import load_project
 
 ROWS = 800
@@ -432,7 +432,7 @@ def test_written_folder_loads_with_its_files_but_has_no_model_to_predict_with(tm
     artefacts = load_project(tmp_path / "churn").artefacts
     assert artefacts.attachments == draft.artefacts.attachments
     assert artefacts.spec.prediction_files.links == (link,)
-    with pytest.raises(Invalid, match="no model for new data"):
+    with pytest.raises(NoModel, match="no model for new data"):
         load_predictor(tmp_path / "churn")
     (tmp_path / "churn" / "sample_submission.csv").write_text("id,churn\n")
     with pytest.raises(Invalid, match=r"sample_submission\.csv was changed"):

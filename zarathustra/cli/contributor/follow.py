@@ -233,7 +233,7 @@ def print_outcome(steps: Steps, progress: Progress, measure: Measure = UNKNOWN_M
     elif final.outcome in SCORED:
         steps.add("champion", measure.format_score(final.champion_score), champion_score=final.champion_score)
         steps.add("challenger", measure.format_score(final.challenger_score), challenger_score=final.challenger_score)
-        label = "gain" if measure.is_plain_gain else "gain at least" if measure.goal is None else "proven gain"
+        label = "gain" if measure.is_plain_gain else "proven gain"
         gain = format_signed_gain(measure, final.gain_lower_bound, final.champion_score)
         steps.add(label, gain, gain_lower_bound=final.gain_lower_bound)
     if progress.reward:

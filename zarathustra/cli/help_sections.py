@@ -99,6 +99,7 @@ OPTIONS: Final[Mapping[str, Sections]] = {
     },
     "submission submit": {
         "Checking the entry": "--fitted-on --force",
+        "A continuous project": "--min-reward",
         "Entering a competition": "--pay-to --join --free --notify --leave-with-relayer",
         "Records and leaderboards": "--name --note --hide-scores",
         "Waiting for the outcome": "--wait --max-extensions",

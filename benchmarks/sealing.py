@@ -40,6 +40,7 @@ from tests.kit.chain.market import (
 from tests.kit.scoring.open_models import build_stump, open_architecture
 from tests.kit.uploads import build_large_model
 from zarathustra.chain.contract_releases import SEVENTH
+from zarathustra.chain.deployments.deploy import add_gateways
 from zarathustra.chain.deployments.deployment import dump_record
 from zarathustra.chain.gateways import GatewaysContract
 from zarathustra.chain.nodes.rpc import HttpRpc
@@ -152,6 +153,7 @@ async def open_world(baseline: bytes, *, max_bytes: int, is_sealed: bool) -> Asy
         chain = await start(Anvil(log_file=folder / "anvil.log"))
         rpc = await start(HttpRpc([chain.url]))
         market = open_market(rpc, await (deploy_record(rpc) if is_sealed else deploy_release(rpc, SEVENTH)))
+        market = replace(market, record=await add_gateways(market.owner, rpc, market.record))
         await market.register_operators()
         store = await start(run_service("store", {"DATA_DIR": str(folder / "store")}))
         settings = await publish_gateway(market, folder) | {"ETH_RPC_URLS": chain.url, "IPFS_API_URL": store}

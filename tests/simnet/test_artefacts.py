@@ -45,7 +45,7 @@ BAD_TARGET = evaluator(target="__import__('os')")
     ],
     ids=["not_finite", "other_shape", "missing_tensor", "no_tensors", "no_header"],
 )
-async def test_challenger_that_cannot_be_evaluated_is_invalid_and_loses_its_bond(
+async def test_challenger_that_cannot_be_evaluated_is_invalid_and_loses_one_fee(
     net: Simnet, parameters: bytes, reason: Reason
 ) -> None:
     published = await open_project(net)
@@ -53,8 +53,8 @@ async def test_challenger_that_cannot_be_evaluated_is_invalid_and_loses_its_bond
 
     assert submission.outcome is Outcome.INVALID
     assert await fetch_reported_reason(net, submission) == reason.code
-    assert await net.fetch_credit(CONTRIBUTOR_KEYS[0]) == 0
-    assert await net.market.fetch_credit(TREASURY, ZERO_ADDRESS) == TERMS.bond - TERMS.fee
+    assert await net.fetch_credit(CONTRIBUTOR_KEYS[0]) == TERMS.bond - TERMS.fee
+    assert await net.market.fetch_credit(TREASURY, ZERO_ADDRESS) == 0
     assert (await net.fetch_project(published.project_id)).champion_index == BASELINE
 
 

@@ -1,6 +1,9 @@
 """Tests that operators score sealed models, keep a miss secret, and get a winner paid while its contributor is away."""
 
+import logging
+
 import pytest
+import structlog
 from structlog.testing import capture_logs
 
 from devnet.liars.performer import build_lie
@@ -59,6 +62,7 @@ async def test_sealing_delays_no_verdict_and_one_keeper_publishes_the_key(net: S
 
 async def test_miss_leaves_no_trace_and_a_copy_of_its_file_is_invalid(net: Simnet) -> None:
     published = await open_project(net)
+    structlog.configure(wrapper_class=structlog.make_filtering_bound_logger(logging.DEBUG))  # search every level
     with capture_logs() as logs:
         miss = await published.offer(WORSE_PARAMETERS)
         copy = await published.offer(WORSE_PARAMETERS, by=1, file=miss.file)

@@ -116,7 +116,7 @@ async def test_lying_performer_is_rejected_and_the_next_attempt_settles(net: Sim
     assert (rejected.task_id, rejected.attempt) == (submission.task_id, 0)
     assert settled.attempt == 1
     assert settled.performer != rejected.performer
-    assert await net.fetch_credit(CONTRIBUTOR_KEYS[0]) == 0
+    assert await net.fetch_credit(CONTRIBUTOR_KEYS[0]) == TERMS.bond - TERMS.fee
 
 
 # ---- an operator is offline

@@ -25,11 +25,8 @@ from zarathustra.core.digests import evaluation_hash
 from zarathustra.core.errors import Invalid
 from zarathustra.core.events import (
     ChainEvent,
-    Fact,
-    ModelImproved,
     OperatorSlashed,
     Retracted,
-    SubmissionCommitted,
     TaskSubmitted,
     chain_record_id,
 )
@@ -149,9 +146,8 @@ async def check_money(net: Simnet, _: Operator | None) -> Iterable[str]:
     project, submissions = await net.fetch_project(PROJECT), await fetch_submissions(net)
     expected = Counter({TREASURY: 0, **dict.fromkeys(map(compute_address, CONTRIBUTOR_KEYS), 0)})
     facts = [event.fact for event in await fetch_events(net)]
-    overtaken = _find_overtaken(facts)
-    for index, submission in enumerate(submissions[1:], start=1):
-        contributor, treasury = share_bond(project, submission.outcome, is_overtaken=index in overtaken)
+    for submission in submissions[1:]:
+        contributor, treasury = share_bond(project, submission.outcome)
         expected.update({submission.contributor: contributor, TREASURY: treasury})
     found = {account: await net.market.fetch_credit(account, ZERO_ADDRESS) for account in expected}
     # The treasury also gets absent signers' shares, up to a quarter of a fee plus rounding.
@@ -167,17 +163,6 @@ async def check_money(net: Simnet, _: Operator | None) -> Iterable[str]:
     ]
 
 
-def _find_overtaken(facts: Iterable[Fact]) -> set[int]:
-    """Return the submissions that were pending when an earlier one became the champion."""
-    last, overtaken = 0, set[int]()
-    for fact in facts:
-        if isinstance(fact, SubmissionCommitted):
-            last = fact.index
-        elif isinstance(fact, ModelImproved):
-            overtaken.update(range(fact.index + 1, last + 1))
-    return overtaken
-
-
 async def _check_remainder(net: Simnet, settlements: int) -> list[str]:
     """Claim the operators' fees, then compare the market contract's balance with its liabilities."""
     client = net.open_client(OWNER_KEY)
@@ -191,20 +176,16 @@ async def _check_remainder(net: Simnet, settlements: int) -> list[str]:
     return [] if 0 <= rest <= settlements * DUST else [f"{rest} wei are nobody's"]
 
 
-def share_bond(project: Project, outcome: Outcome, *, is_overtaken: bool) -> tuple[int, int]:
+def share_bond(project: Project, outcome: Outcome) -> tuple[int, int]:
     """Return the payouts to the contributor and the treasury for an outcome, as listed in `docs/spec/protocol.md`."""
     bond, fee = project.params.bond, project.params.fee
     match outcome:
         case Outcome.IMPROVED:
             return bond + project.params.max_reward, 0
-        case Outcome.NOT_IMPROVED | Outcome.UNAVAILABLE:
+        case Outcome.NOT_IMPROVED | Outcome.UNAVAILABLE | Outcome.WORSE | Outcome.INVALID:
             return bond - fee, 0
-        case Outcome.WORSE if is_overtaken:
-            return bond - fee, 0
-        case Outcome.WORSE | Outcome.INVALID:
-            return 0, bond - fee
         case Outcome.UNREVEALED:
-            return (bond - fee, fee) if is_overtaken else (0, bond)
+            return bond - fee, fee
     return bond, 0
 
 

@@ -9,6 +9,7 @@ from sqlalchemy import RowMapping, and_, func, select
 from sqlalchemy.ext.asyncio import AsyncConnection
 
 from services.portal.projection.history import read_events
+from services.portal.projection.money import LOSES_BOND
 from services.portal.projection.reads.forecast import read_forecast
 from services.portal.projection.reads.queries import find_project, find_submission, read_claim
 from services.portal.projection.tables import REPORT, facts, files, state, submissions
@@ -108,8 +109,8 @@ def explain_submission(submission: Submission, reason: Reason | None = None, *, 
         return f"The verdict was overturned, so the reward went back to the pool.{bond}"
     kind = TaskKind.CHECK if submission.is_check else TaskKind.CLAIM if is_claim and has_check else TaskKind.OTHER
     outcome = Outcome[submission.outcome or Outcome.NONE.name]
-    # A submission that was never offered has no price, but its refund shows that it cost only a fee.
-    is_sealed = submission.price is not None or (outcome is Outcome.UNREVEALED and bool(submission.bond_returned))
+    # A plain or unrevealed model has no price, but its refund shows that it cost only a fee.
+    is_sealed = submission.price is not None or (outcome in LOSES_BOND and bool(submission.bond_returned))
     return explain_outcome(outcome, reason, is_claim=is_claim, kind=kind, is_sealed=is_sealed and not is_claim)
 
 

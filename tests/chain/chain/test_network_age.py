@@ -191,7 +191,7 @@ async def run(command: str, node: AgedRpc, network: NetworkFile, folder: Path, *
     return result
 
 
-async def test_commands_scan_as_many_blocks_at_any_age(market: TestMarket, anvil: Anvil, tmp_path: Path) -> None:
+async def test_commands_scan_as_many_blocks_at_any_age(market, anvil, tmp_path, monkeypatch) -> None:
     terms = replace(TERMS, bond=BOND, fee=FEE)
     async with fill_folder(market, anvil.url, tmp_path, {"user": ACCOUNTS[CONTRIBUTOR]}, terms) as network:
         await market.commit_and_reveal(PROJECT, "bafkmodel")
@@ -199,6 +199,7 @@ async def test_commands_scan_as_many_blocks_at_any_age(market: TestMarket, anvil
         for command in (*COMMANDS, *CACHED_COMMANDS):
             scanned = []
             for head in (YOUNG, YOUNG + DAY * 7):
+                monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / f"cache of {command} at {head}"))
                 is_cached, node = command in CACHED_COMMANDS, AgedRpc(market.rpc, head)
                 before = await run(command, AgedRpc(market.rpc, head - DAY), network, tmp_path) if is_cached else None
                 result = await run(command, node, network, tmp_path)

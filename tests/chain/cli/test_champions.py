@@ -11,6 +11,7 @@ import pytest
 import torch
 
 from tests.kit.chain.market import ACCOUNTS, CONTRIBUTOR, IMPROVED, OWNER, Verdict
+from tests.kit.chain.winner_keys import certify_and_publish
 from tests.kit.command_line import fill_folder, open_api, run_command
 from tests.kit.line_project import EVALUATOR, LINE_TERMS, build_artefacts, build_model, build_successor, compute_loss
 from tests.kit.waiting import within
@@ -62,7 +63,8 @@ class Line:
     async def certify(self, champion_loss, loss):
         champion, challenger = map(build_artefacts().spec.measure.to_score, (champion_loss, loss))
         verdict = IMPROVED if loss < champion_loss else Verdict()
-        await self.market.certify(replace(verdict, champion_score=champion, challenger_score=challenger))
+        verdict = replace(verdict, champion_score=champion, challenger_score=challenger)
+        await certify_and_publish(self.market, self.client.reader.network, verdict)
 
     async def settle(self, champion_loss, loss):
         await self.submit(loss)

@@ -26,7 +26,7 @@ CAST = ROOT / "contracts" / "node_modules" / "@foundry-rs" / "cast-linux-amd64" 
 NODE = ROOT / ".venv" / "bin"
 CID = "bafkreichallenger"
 PASSWORD = "development"
-REWARD = make_params().max_reward
+REWARD, FEE = make_params().max_reward, make_params().fee
 
 
 @dataclass
@@ -106,8 +106,8 @@ COMMANDS = {"cast": ("bash", str(EXAMPLES / "commit.sh")), "viem": ("node", str(
     ("tool", "is_token", "verdict", "credit"),
     [
         ("cast", False, IMPROVED, BOND + REWARD),
-        ("viem", False, WORSE, 0),
-        ("cast", True, WORSE, 0),
+        ("viem", False, WORSE, BOND - FEE),
+        ("cast", True, WORSE, BOND - FEE),
         ("viem", True, IMPROVED, BOND + REWARD),
     ],
 )

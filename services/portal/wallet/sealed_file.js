@@ -7,9 +7,17 @@ import { encryptEntry } from "./secrets.js";
 
 const NONCE_BYTES = 24; // all zero, which is safe only because a key encrypts one model and nothing else
 
+/** @typedef {import("viem").Hex} Hex */
+/** @typedef {{operator_set: number, recipients: Hex[]}} Recipients */
+
+/** @param {Hex} key */
 export const hashKey = (key) => sha256(key);
 
-// Return the sealed file that a ticket describes. `model` must be the one with its `model_cid`.
+/**
+ * Return the sealed file that a ticket describes.
+ * @param {Uint8Array} model The one with the ticket's `model_cid`.
+ * @param {Recipients & {market: Hex, project_id: number, contributor: Hex, key: Hex}} ticket
+ */
 export function sealModel(model, { market, project_id, contributor, key, operator_set, recipients }) {
   const label = concatBytes(
     stringToBytes("sealed/1"),
@@ -19,7 +27,10 @@ export function sealModel(model, { market, project_id, contributor, key, operato
     hexToBytes(hashKey(key)),
   );
   const set = [numberToBytes(operator_set, { size: 8 }), Uint8Array.of(recipients.length)];
-  const copies = recipients.flatMap((recipient) => [hexToBytes(recipient), encryptEntry(recipient, new Uint8Array(), key)]);
+  const copies = recipients.flatMap((recipient) => [
+    hexToBytes(recipient),
+    encryptEntry(recipient, new Uint8Array(), key),
+  ]);
   const body = xchacha20poly1305(hexToBytes(key), new Uint8Array(NONCE_BYTES), label).encrypt(model);
   return concatBytes(label, ...set, ...copies, body);
 }

@@ -9,21 +9,39 @@ import { buildTicket, createEntry, SEALED_FORMAT } from "./tickets.js";
 
 const KEY_BYTES = 32;
 
+/** @param {{format: string} | undefined} ticket */
 export function isSealedTicket(ticket) {
   return ticket?.format === SEALED_FORMAT;
 }
 
-// Return the operators' keys as a ticket lists them. Throw if too few operators could read a model.
+/**
+ * Return the operators' keys as a ticket lists them. Throw if too few operators could read a model.
+ * @param {{id: number}} project
+ */
 export async function fetchRecipients(project) {
   const { operatorSet, keys, hasQuorum } = await fetchJson(`/projects/${project.id}/recipients.json`);
-  if (!hasQuorum) throw new Error("Too few operators can read a sealed model to give a verdict. Nothing was paid; try again later.");
+  if (!hasQuorum)
+    throw new Error("Too few operators can read a sealed model to give a verdict. Nothing was paid; try again later.");
   return { operator_set: operatorSet, recipients: keys };
 }
 
-// Return a new entry for a plain model with this CID, and its sealed file as `content`.
+/**
+ * Return a new entry, and its sealed file as `content`.
+ * @param {object} wallet
+ * @param {{id: number}} project
+ * @param {{content: Uint8Array, cid: string}} model The plain one.
+ * @param {{recipients: import("./sealed_file.js").Recipients, price: bigint}} offer
+ */
 export async function createSealedEntry(wallet, project, { content, cid }, { recipients, price }) {
   const key = toHex(crypto.getRandomValues(new Uint8Array(KEY_BYTES)));
-  const seal = { format: SEALED_FORMAT, model_cid: cid, key, ...recipients, price: String(price), is_price_stated: true };
+  const seal = {
+    format: SEALED_FORMAT,
+    model_cid: cid,
+    key,
+    ...recipients,
+    price: String(price),
+    is_price_stated: true,
+  };
   const sealed = sealModel(content, { ...buildTicket(wallet, project), ...seal });
   return { ...(await createEntry(wallet, project, computeCid(sealed), seal)), content: sealed };
 }

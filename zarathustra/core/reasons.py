@@ -101,7 +101,7 @@ class Reason(Enum):
     EVALUATOR_ERROR = _evaluation(
         "evaluator_error",
         "evaluator raised an error",
-        "The project's Python evaluator failed; the report names the line, unless either model is sealed.",
+        "The project's Python evaluator failed; the report names the line, unless a submission is sealed.",
     )
     BAD_SCORE = _evaluation(
         "bad_score", "score not usable", "The metric is undefined or outside its range on this data."

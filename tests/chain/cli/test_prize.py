@@ -134,7 +134,7 @@ async def test_owner_offers_usdc_and_learns_that_the_win_may_be_luck(owner: Owne
     assert "licence Apache-2.0" in shown
     assert shown.endswith("# status outcome log loss gain 2 FINAL IMPROVED 0.4900 0.01000")
     assert "until block" not in shown
-    reward = 2_500 * USDC + 10_000 * project.terms.reward_rate
+    reward = 2_500 * USDC + 10_000 * (project.terms.reward_rate * USDC // 10**18)  # the folder's has 18 decimals
     assert f"WON log loss 0.4900 - 1 project 1: {reward / USDC:,g} USDC, won by 0x" in await owner.run("list")
     assert json.loads(await owner.run("show 1 --json"))["token"]["decimals"] == 6
     assert "closed project 1" in await owner.run("close 1")

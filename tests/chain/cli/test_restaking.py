@@ -85,7 +85,7 @@ def test_deploy_that_loses_the_receipts_for_its_adapter_pays_nothing_twice(
             raise Retry(Reason.RPC_UNREACHABLE, "the connection is lost")
         return mined
 
-    send, before_adapter = Sender.send, count_transactions(folder, 0) + 10 + ("timelock" in admin)
+    send, before_adapter = Sender.send, count_transactions(folder, 0) + 12 + ("timelock" in admin)
     monkeypatch.setattr(Sender, "send", lose_receipt)
     (folder.path / "deployment.json").unlink(missing_ok=True)
     for _ in ("factory", "adapter", "stake source"):

@@ -1,10 +1,12 @@
 """Tests that operators score sealed models, keep a miss secret, and get a winner paid while its contributor is away."""
 
 import logging
+from collections.abc import Iterator
 
 import pytest
 import structlog
 from structlog.testing import capture_logs
+from structlog.typing import EventDict
 
 from devnet.liars.performer import build_lie
 from tests.kit.chain.anvil import reorganise
@@ -60,15 +62,21 @@ async def test_sealing_delays_no_verdict_and_one_keeper_publishes_the_key(net: S
     assert not any(map(net.dead_letters, net.list_groups()))
 
 
-async def test_miss_leaves_no_trace_and_a_copy_of_its_file_is_invalid(net: Simnet) -> None:
+@pytest.fixture
+def logs() -> Iterator[list[EventDict]]:
+    """The log of every level. Request it before `net`, whose services keep the configuration that they start with."""
+    structlog.configure(wrapper_class=structlog.make_filtering_bound_logger(logging.DEBUG))
+    with capture_logs() as captured:
+        yield captured
+
+
+async def test_miss_leaves_no_trace_and_a_copy_of_its_file_is_invalid(logs: list[EventDict], net: Simnet) -> None:
     published = await open_project(net)
-    structlog.configure(wrapper_class=structlog.make_filtering_bound_logger(logging.DEBUG))  # search every level
-    with capture_logs() as logs:
-        miss = await published.offer(WORSE_PARAMETERS)
-        copy = await published.offer(WORSE_PARAMETERS, by=1, file=miss.file)
-        assert (await net.wait_for_outcome(published.project_id, miss.index)).outcome is Outcome.WORSE
-        assert (await net.wait_for_outcome(published.project_id, copy.index)).outcome is Outcome.INVALID
-        await net.wait_blocks(6)
+    miss = await published.offer(WORSE_PARAMETERS)
+    copy = await published.offer(WORSE_PARAMETERS, by=1, file=miss.file)
+    assert (await net.wait_for_outcome(published.project_id, miss.index)).outcome is Outcome.WORSE
+    assert (await net.wait_for_outcome(published.project_id, copy.index)).outcome is Outcome.INVALID
+    await net.wait_blocks(6)
 
     assert net.facts(TaskRejected) == net.facts(KeyPublished) == []
     _, *proposals = [one for one in net.messages(Topic.EVALUATIONS) if isinstance(one, EvaluationProposed)]

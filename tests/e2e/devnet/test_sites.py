@@ -144,8 +144,8 @@ async def test_sealed_miss_is_scored_in_the_sandbox_and_no_site_keeps_its_weight
         sealed = await reader.artefacts.fetch(submission.parameters_cid, max_bytes=len(model) + MAX_OVERHEAD_BYTES)
         assert open_model(sealed, key) == model
 
-    weights = max(load(model).values(), key=np.size).tobytes()
-    with_sealed_file, with_secrets = await asyncio.to_thread(search_files, devnet.directory, [sealed], [weights, key])
+    weights = [tensor.tobytes() for tensor in load(model).values() if tensor.any()]  # every file has zeros
+    with_sealed_file, with_secrets = await asyncio.to_thread(search_files, devnet.directory, [sealed], [*weights, key])
     assert len({path.parts[0] for path in with_sealed_file if path.parts[0].startswith("store-")}) >= 2  # a quorum
     assert with_secrets == []
 

@@ -1,7 +1,7 @@
 """Measures an operator's CPU time to score one policy in an environment: `python -m benchmarks.environments [NAME…]`.
 
-The comparison is Stable-Baselines3's `evaluate_policy` on one thread. It plays the same episodes, with as many
-environments side by side, and the benchmark fails unless every round's mean return is the same. Each project has the
+The comparison is Stable-Baselines3's `evaluate_policy` on one thread. It plays the same episodes, in as many
+copies of the environment, and the benchmark fails unless every round's mean return is the same. Each project has the
 default settings, and is scored with an untrained and with a trained policy, whose episodes differ in length.
 
 The operator's time covers the parent, the model's worker, the fork server and its children, which import the packages
@@ -76,6 +76,18 @@ class GridFeatures(BaseFeaturesExtractor):  # type: ignore[misc, unused-ignore]
         return self.layers(images)
 
 
+class NextSeed(gymnasium.Wrapper):  # type: ignore[misc, type-arg, unused-ignore]
+    """Gives each later episode of a copy the generator that it has in the project's evaluator."""
+
+    def __init__(self, env: Any, copies: int) -> None:
+        super().__init__(env)
+        self._copies, self._seed = copies, 0
+
+    def reset(self, *, seed: int | None = None, options: Any = None) -> Any:
+        self._seed = self._seed + self._copies if seed is None else seed
+        return self.env.reset(seed=self._seed, options=options)
+
+
 @dataclass(frozen=True)
 class Task:
     """An environment, the settings of its project, and how to train a good policy for it."""
@@ -109,7 +121,8 @@ async def compare(task: Task, model: PPO, folder: Path) -> str:
     files, rounds = project.artefacts, project.terms.rounds
     weights = encode_weights(Policy(model), parse_architecture(files.architecture), files.base)
     job = ScoringJob(files.architecture, files.evaluator, weights, rounds, SEED, data=files.data, base=files.base)
-    envs = DummyVecEnv([task.make_env] * count_episodes(files.evaluator))
+    episodes, copies = (read_constant(files.evaluator, name) for name in ("EPISODES", "COPIES"))
+    envs = DummyVecEnv([lambda: NextSeed(task.make_env(), copies)] * copies)
     ours = theirs = 0.0
     slices, played = [], []
     async with Scorer() as scorer:
@@ -119,7 +132,7 @@ async def compare(task: Task, model: PPO, folder: Path) -> str:
         for start in range(0, rounds, ROUNDS_IN_A_TURN):
             turn = range(start, start + ROUNDS_IN_A_TURN)
             started = time.process_time()
-            played += [play_round(model, envs, number) for number in turn]
+            played += [play_round(model, envs, episodes, number) for number in turn]
             theirs += time.process_time() - started
             started = read_cpu_seconds()
             slices.append((await scorer.score_slice(job, turn)).body)
@@ -128,18 +141,18 @@ async def compare(task: Task, model: PPO, folder: Path) -> str:
     returns, lengths = np.swapaxes(played, 0, 1)
     scored = [files.spec.measure.to_value(score) for score in parse_slices(slices, rounds).scores]
     np.testing.assert_allclose(scored, returns.mean(axis=1), rtol=0, atol=ROUNDING * task.best)
-    size = f"{rounds} × {envs.num_envs} × {lengths.mean():.0f}"
+    size = f"{rounds} × {episodes} × {lengths.mean():.0f}"
     return f"{returns.mean():.3g} | {size} | {theirs:.1f} s | {ours:.1f} s | {ours / theirs:.2f} | {first_round:.1f} s"
 
 
-def count_episodes(evaluator: bytes) -> int:
-    return int(evaluator.partition(b"\nEPISODES = ")[2].split()[0])
+def read_constant(evaluator: bytes, name: str) -> int:
+    return int(evaluator.partition(f"\n{name} = ".encode())[2].split()[0])
 
 
-def play_round(model: PPO, envs: DummyVecEnv, number: int) -> Any:
+def play_round(model: PPO, envs: DummyVecEnv, episodes: int, number: int) -> Any:
     """Return the returns and the lengths of a round's episodes, with the seeds that the project's evaluator draws."""
     envs.seed(int(np.random.Generator(build_philox(get_round_key(SEED, number))).integers(2**31)))
-    return evaluate_policy(model, envs, envs.num_envs, return_episode_rewards=True, warn=False)
+    return evaluate_policy(model, envs, episodes, return_episode_rewards=True, warn=False)
 
 
 def measure_task(name: str, task: Task, folder: Path) -> None:

@@ -270,3 +270,20 @@ class Levels(gym.Env):
     def step(self, action):
         self.right += action == self.level
         return self.np_random.random(1, "float32"), float(action == self.level), False, False, {}
+
+
+def hidden_curriculum():
+    """Build an environment whose right action changes after two perfect episodes, which a closure counts."""
+    wins = []
+
+    class Hidden(Levels):
+        def reset(self, *, seed=None, options=None):
+            if self.right == 12:
+                wins.append(True)
+            self.right = 0
+            return super().reset(seed=seed)
+
+        def step(self, action):
+            return super().step(action if len(wins) < 2 else 1 - action)
+
+    return gym.wrappers.TimeLimit(Hidden(), 12)

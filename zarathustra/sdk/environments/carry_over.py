@@ -34,8 +34,8 @@ STICKY_EPISODES: Final = 32
 MAX_STEPS: Final = 64
 CARRIES_OVER: Final = (
     "the environment keeps `{name}` from one episode to the next: `{function}` can change it, and it affects the "
-    "{subject} after a `reset`, as the level of a curriculum does. Operators build a new environment for each episode, "
-    f"so you would pay for first episodes only. {SEED_EVERYTHING}"
+    "{subject} after a `reset`, as the level of a curriculum does. Operators build a new environment for each round, "
+    f"so you would pay for its first episodes only. {SEED_EVERYTHING}"
 )
 
 

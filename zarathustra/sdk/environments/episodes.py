@@ -12,7 +12,7 @@ class Episodes:
     """How `create_continuous` plays the episodes of its `env`.
 
     Attributes:
-        count: The episodes in one round, which run side by side. By default up to 128, fewer in a slow environment.
+        count: The episodes in one round. By default up to 128, fewer in a slow environment.
         max_steps: The step at which an episode is truncated. It is required if the environment has no time limit.
         sample: Whether actions are sampled, with the round's generator. By default, the policy takes its best action.
         differs_from_training: Whether `env` is meant to differ from the environment in which a Stable-Baselines3 model

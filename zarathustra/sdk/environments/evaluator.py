@@ -1,4 +1,8 @@
-"""Writes the evaluator of an environment: it plays episodes side by side, and returns the return of each."""
+"""Writes the evaluator of an environment, which follows the loop of Stable-Baselines3's `evaluate_policy`.
+
+Each copy of the environment plays one episode after the other, and only its first `reset` gets a seed. State that
+outlives an episode thus counts as it does for the owner, even if only a challenger is good enough to change it.
+"""
 
 import json
 import re
@@ -29,7 +33,8 @@ EVALUATOR: Final = '''\
 
 ENVIRONMENT = {quoted_name}
 EPISODES = {count}  # in each round
-CALLS = {steps}  # one for each step
+COPIES = {copies}  # of the environment, each of which plays its episodes in turn
+STEPS = {steps}
 
 
 def stack_observations(observations):
@@ -41,21 +46,34 @@ def choose_actions(model, observations, space, rng):
     {choice}
 
 
-def evaluate(model, rng):
-    """Return each episode's sum of rewards. The seeds are consecutive, as in a vectorized environment."""
-    seed = int(rng.integers(2**31))
-    envs = [make_env() for _ in range(EPISODES)]
-    space, returns = envs[0].action_space, [0.0] * EPISODES
-    running = {{number: env.reset(seed=seed + number)[0] for number, env in enumerate(envs)}}
-    for _ in range(CALLS):
-        actions = choose_actions(model, list(running.values()), space, rng)
-        for number, action in zip(list(running), actions):
-            running[number], reward, terminated, truncated, _ = envs[number].step(action)
+def play_episodes(env, numbers, seed, returns):
+    """Play episodes in one environment, and add up their rewards. Yields each observation, and is sent its action."""
+    for number in numbers:
+        if number < COPIES:
+            observation, _ = env.reset(seed=seed + number)
+        else:
+            env.np_random = np.random.default_rng(seed + number)  # so all models meet the same episodes
+            observation, _ = env.reset()
+        for _ in range(STEPS):
+            observation, reward, terminated, truncated, _ = env.step((yield observation))
             returns[number] += float(reward)
             if terminated or truncated:
-                del running[number]
-        if not running:
-            break
+                break
+
+
+def evaluate(model, rng):
+    """Return each episode's sum of rewards. The seeds are consecutive, as in a vectorized environment."""
+    seed, returns = int(rng.integers(2**31)), [0.0] * EPISODES
+    envs = [make_env() for _ in range(COPIES)]
+    players = [play_episodes(env, range(first, EPISODES, COPIES), seed, returns) for first, env in enumerate(envs)]
+    running = {{player: next(player) for player in players}}
+    while running:
+        actions = choose_actions(model, list(running.values()), envs[0].action_space, rng)
+        for player, action in zip(list(running), actions):
+            try:
+                running[player] = player.send(action)
+            except StopIteration:
+                del running[player]
     return np.array(returns)
 '''
 
@@ -100,31 +118,37 @@ def write_test(
     steps = min(limits)
     factory, registered_id = write_factory(env, made, packages, None if steps == own_limit else steps)
     cost = rollouts.measure_cost(OwnFile(PATH, factory), steps)
-    count = cost.choose_count(episodes.count)
+    size = cost.choose_round(episodes.count, weights=sum(tensor.numel() for tensor in module.parameters()))
     choice, model = actions.write_choice(made, module, example, sample=episodes.sample)
     source = EVALUATOR.format(
         name=name,
         quoted_name=json.dumps(name),
         manner="Its actions are sampled." if episodes.sample else "It always takes its best action.",
         factory=factory,
-        count=count,
+        count=size.episodes,
+        copies=size.copies,
         steps=steps,
         batch=actions.write_batch(made.observation_space),
         choice="\n    ".join(choice),
     )
-    summary = f"{name}; a round has {count:,} {'episode' if count == 1 else 'episodes'} of up to {steps:,} steps"
-    file = OwnFile(PATH, source, settings={"CALLS": steps})
+    file = OwnFile(PATH, source, settings={"CALLS": cost.count_calls(size)})
     return EnvironmentTest(
         code=PublishedCode(file, packages, registered_id),
         functions=file.run_seeded(bytes(16), lambda names, _rng: names),
         model=model,
         action_space=made.action_space,
-        count=count,
+        count=size.episodes,
         steps=steps,
-        summary=summary,
-        longest_round_seconds=cost.estimate_round_seconds(count),
-        warnings=cost.check_margin(count),
+        summary=f"{name}; {_describe_round(size, steps)}",
+        longest_round_seconds=cost.estimate_round_seconds(size),
+        warnings=cost.check_margin(size),
     )
+
+
+def _describe_round(size: rollouts.Round, steps: int) -> str:
+    if size.episodes == 1:
+        return f"a round has 1 episode of up to {steps:,} steps"
+    return f"a round has {size.episodes:,} episodes of up to {steps:,} steps, {size.turns:,} in a row in each copy"
 
 
 def _name_environment(made: Any) -> str:

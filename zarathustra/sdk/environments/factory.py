@@ -15,7 +15,8 @@ Environment = str | Callable[[], Any]
 
 # The evaluator's own names, and those that creation reads from it.
 RESERVED: Final = (
-    *("make_env", "evaluate", "generate", "stack_observations", "choose_actions", "ENVIRONMENT", "EPISODES"),
+    *("make_env", "evaluate", "generate", "stack_observations", "choose_actions", "play_episodes"),
+    *("ENVIRONMENT", "EPISODES", "COPIES", "STEPS"),
     *("CALLS", "SAMPLES", "LOSS_RANGE", "DIFFERENCE_RANGE", "HANDLES_NON_FINITE"),
 )
 REGISTRATION: Final = """\

@@ -1,7 +1,7 @@
-"""Checks that an episode depends on its seed and its actions alone, because operators build a new environment for each.
+"""Checks that an episode depends on its seed and its actions alone, because each round starts with new environments.
 
 The checks play the owner's environment and compare records. A counter that changes nothing passes. State that these
-episodes never change is left to `carry_over`.
+episodes never change is left to `carry_over`, and to the rounds themselves, which reuse their environments.
 """
 
 from collections.abc import Callable, Iterable, Iterator
@@ -40,8 +40,8 @@ FIXED_EPISODES: Final = (
 REMEMBERS: Final = (
     "the environment gives other {subject} for the same seed and actions when it is new than when it is reused. It "
     "keeps something from its constructor or from earlier episodes, such as a counter, a curriculum, running "
-    "statistics or a generator with a fixed seed. Operators build a new one for each episode, so you would pay for "
-    f"first episodes only. {SEED_EVERYTHING}"
+    "statistics or a generator with a fixed seed. Operators build a new one for each round, so you would pay for "
+    f"its first episodes only. {SEED_EVERYTHING}"
 )
 SHARES_STATE: Final = (
     "copies of the environment share state, such as a global, a class attribute, a default argument or a generator "

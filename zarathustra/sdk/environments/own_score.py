@@ -81,7 +81,7 @@ def require_same_score(returns: Sequence[float], test: EnvironmentTest) -> None:
         raise Invalid(
             Reason.BAD_ARGUMENT,
             f"your model's mean return is {np.mean(returns):.4g} when one environment plays episode after episode, but "
-            f"{np.mean(in_rounds):.4g} for operators, who build a new one for each episode and seed it. The "
+            f"{np.mean(in_rounds):.4g} for operators, who build a new one for each round. The "
             f"environment probably remembers earlier episodes, or treats a seed specially. {SEED_EVERYTHING}",
         )
 

@@ -63,7 +63,7 @@ class Player:
         return records
 
     def play_side_by_side(self, make: Callable[[], Any], numbers: Iterable[int], copies: int) -> Records:
-        """Play each episode in a new environment, `copies` at a time, as a test round does."""
+        """Play each episode in a new environment, `copies` at a time."""
         records: Records = {}
         remaining = iter(numbers)
         while group := list(islice(remaining, copies)):

@@ -1,10 +1,11 @@
-"""Plays a few random steps in an environment, to measure its cost."""
+"""Measures the cost of an environment with a few random steps, and sizes its rounds."""
 
 import time
 import tracemalloc
 from collections.abc import Callable, Mapping
 from contextlib import closing
 from dataclasses import dataclass
+from math import ceil
 from typing import Any, Final
 
 import numpy as np
@@ -22,6 +23,21 @@ USUAL_SECONDS: Final = 0.5
 SAFE_SECONDS: Final = CPU_SECONDS / 2
 MAX_BYTES: Final = 128 * 2**20  # half of a round's memory
 CALL_SECONDS: Final = 1e-4  # the evaluator's own share of a call to the model
+WEIGHT_SECONDS: Final = 4e-10  # a call reads each of the model's weights once, however few rows it has
+CALLING_SECONDS: Final = 0.85  # in a round; each episode in a row needs calls of its own, while copies share theirs
+
+
+@dataclass(frozen=True)
+class Round:
+    """A round's episodes, and the copies of the environment that play them side by side."""
+
+    episodes: int
+    copies: int
+
+    @property
+    def turns(self) -> int:
+        """The most episodes that one copy plays in a row."""
+        return ceil(self.episodes / self.copies)
 
 
 @dataclass(frozen=True)
@@ -32,29 +48,39 @@ class Cost:
     seconds: float
     bytes: int
 
-    def estimate_round_seconds(self, count: int) -> float:
-        return count * self.seconds + self.steps * CALL_SECONDS
+    def count_calls(self, size: Round) -> int:
+        return size.turns * self.steps
 
-    def choose_count(self, wanted: int | None) -> int:
-        """Return the episodes of a round. Raises Invalid if a policy that prolongs them all would not fit."""
-        count = wanted or MAX_COUNT
-        while not wanted and count > 1 and (count * self.seconds > USUAL_SECONDS or count * self.bytes > MAX_BYTES):
-            count //= 2
-        if self.estimate_round_seconds(count) > CPU_SECONDS or count * self.bytes > MAX_BYTES:
-            raise Invalid(Reason.TOO_EXPENSIVE, f"a {self._describe(count)}")
-        return count
+    def estimate_round_seconds(self, size: Round) -> float:
+        return size.episodes * self.seconds + self.count_calls(size) * CALL_SECONDS
 
-    def check_margin(self, count: int) -> list[str]:
+    def choose_round(self, wanted: int | None, *, weights: int) -> Round:
+        """Return a round with as few copies as its calls allow. Raises Invalid if long episodes would not fit."""
+        affordable_calls = CALLING_SECONDS / (CALL_SECONDS + weights * WEIGHT_SECONDS)
+        max_turns = max(1, int(affordable_calls / self.steps))
+        episodes = wanted or MAX_COUNT
+        while True:
+            size = Round(episodes, copies=ceil(episodes / max_turns))
+            fits_memory = size.copies * self.bytes <= MAX_BYTES
+            if wanted or episodes == 1 or (fits_memory and episodes * self.seconds <= USUAL_SECONDS):
+                break
+            episodes //= 2
+        if self.estimate_round_seconds(size) > CPU_SECONDS or not fits_memory:
+            raise Invalid(Reason.TOO_EXPENSIVE, f"a {self._describe(size)}")
+        return size
+
+    def check_margin(self, size: Round) -> list[str]:
         """Warn of a round that fits on this machine, but perhaps not on an operator's."""
-        is_safe = self.estimate_round_seconds(count) <= SAFE_SECONDS
-        return [] if is_safe else [f"A slower operator may give no verdict, because a {self._describe(count)}."]
+        is_safe = self.estimate_round_seconds(size) <= SAFE_SECONDS
+        return [] if is_safe else [f"A slower operator may give no verdict, because a {self._describe(size)}."]
 
-    def _describe(self, count: int) -> str:
-        settings = "`count` or the `max_steps`" if count > 1 else "`max_steps`"
+    def _describe(self, size: Round) -> str:
+        settings = "`count` or the `max_steps`" if size.episodes > 1 else "`max_steps`"
+        seconds, mebibytes = self.estimate_round_seconds(size), size.copies * self.bytes / 2**20
         return (
-            f"round of {count:,} × {self.steps:,} steps needs about {self.estimate_round_seconds(count):.1f} of its "
-            f"{CPU_SECONDS} CPU seconds, and {count * self.bytes / 2**20:.0f} of the {MAX_BYTES // 2**20} MiB for its "
-            f"environments. Lower the {settings} of `episodes`"
+            f"round of {size.episodes:,} × {self.steps:,} steps needs about {seconds:.1f} of its {CPU_SECONDS} CPU "
+            f"seconds, and {mebibytes:.0f} of the {MAX_BYTES // 2**20} MiB for its environments. Lower the {settings} "
+            "of `episodes`"
         )
 
 

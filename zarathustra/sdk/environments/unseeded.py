@@ -1,6 +1,6 @@
-"""Checks that seeded episodes, which operators play, are of the same kind as those that follow an unseeded `reset`.
+"""Checks that seeded episodes are of the same kind as those that follow an unseeded `reset`.
 
-A library such as Stable-Baselines3 seeds only its first `reset`, so its user hardly ever sees a seeded episode.
+Each round starts with seeded episodes, but a library such as Stable-Baselines3 seeds only the first of thousands.
 """
 
 from collections.abc import Callable, Iterator
@@ -19,7 +19,7 @@ from zarathustra.sdk.environments.playing import POLICY_EPISODES, Player, seed_g
 
 SEED_CHANGES_EPISODES: Final = (
     "the environment gives other {subject} when `reset` gets a seed than when it gets none. A seed probably restarts "
-    "a counter, or selects a special case. Operators seed every episode, but a training loop seeds only the first, so "
+    "a counter, or selects a special case. Operators seed it again in every round, but a training loop only once, so "
     f"you would pay for other episodes than you see. {SEED_EVERYTHING}, with or without a seed"
 )
 

@@ -75,7 +75,7 @@ def test_weekday_that_a_seed_restarts_is_refused_though_the_return_is_the_same(k
 
 @pytest.mark.filterwarnings("ignore:.*out of date")
 def test_return_that_differs_from_the_operators_is_refused(kit):
-    model, episodes = nn.Linear(4, 2), Episodes(count=4)
+    model, episodes = nn.Linear(4, 2), Episodes(count=1)  # so operators play only seeded episodes
     test = write_test(kit.unseeded, kit.unseeded(), episodes, model, None, [])
     with pytest.raises(Invalid, match="when one environment plays episode after episode"):
         score_original(model, test, kit.unseeded, episodes)

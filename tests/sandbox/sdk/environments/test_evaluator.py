@@ -11,7 +11,7 @@ from torch import nn
 from zarathustra import Invalid
 from zarathustra.sdk.continuous.conversion import convert_as_called
 from zarathustra.sdk.continuous.drafts import ContinuousOptions
-from zarathustra.sdk.environments.rollouts import Cost
+from zarathustra.sdk.environments.rollouts import Cost, Round
 
 SDE = {"use_sde": True, "policy_kwargs": {"squash_output": True}}
 
@@ -156,18 +156,46 @@ def test_lower_time_limit_ends_a_perfect_episode(kit, env, max_steps, steps):
     balancing.weight.data = torch.tensor([[0.0, 0, 0, 0], [0, 0, 1, 1]])
     test, _ = kit.write(balancing, getattr(kit, env), max_steps=max_steps)
     assert kit.play(test, balancing).tolist() == [steps] * 4
-    assert test.file.execute()["CALLS"] == steps
+    assert test.file.settings == {"CALLS": 4 * steps}
 
 
-def test_round_fits_even_if_every_episode_lasts_to_its_limit():
-    assert Cost(steps=24, seconds=0.001, bytes=10**4).choose_count(None) == 128
-    assert Cost(steps=500, seconds=0.01, bytes=10**4).choose_count(None) == 32
-    assert Cost(steps=500, seconds=0.1, bytes=10**4).choose_count(None) == 4
-    assert Cost(steps=500, seconds=0.005, bytes=50 * 2**20).choose_count(None) == 2
-    assert "slower operator" in Cost(steps=500, seconds=3, bytes=0).check_margin(1)[0]
+@pytest.mark.parametrize(
+    ("cost", "weights", "expected"),
+    [
+        (Cost(steps=24, seconds=0.001, bytes=10**4), 0, Round(128, copies=1)),
+        (Cost(steps=500, seconds=0.003, bytes=10**4), 10**4, Round(128, copies=8)),
+        (Cost(steps=500, seconds=0.003, bytes=10**4), 10**6, Round(128, copies=43)),
+        (Cost(steps=500, seconds=0.01, bytes=10**4), 0, Round(32, copies=2)),
+        (Cost(steps=500, seconds=0.1, bytes=10**4), 0, Round(4, copies=1)),
+        (Cost(steps=10_000, seconds=0.005, bytes=50 * 2**20), 0, Round(2, copies=2)),
+    ],
+)
+def test_round_fits_even_if_every_episode_lasts_to_its_limit(cost, weights, expected):
+    assert cost.choose_round(None, weights=weights) == expected
+
+
+def test_slow_round_gets_a_warning_or_is_refused():
+    assert "slower operator" in Cost(steps=500, seconds=3, bytes=0).check_margin(Round(1, 1))[0]
     for seconds, count in ((0.2, 32), (6, None)):
         with pytest.raises(Invalid, match="max_steps"):
-            Cost(steps=500, seconds=seconds, bytes=0).choose_count(count)
+            Cost(steps=500, seconds=seconds, bytes=0).choose_round(count, weights=0)
+
+
+@pytest.mark.parametrize(("count", "copies"), [(12, 1), (12, 3), (7, 3)])
+@pytest.mark.parametrize("first_action", [0, 1])
+def test_state_that_only_a_winner_changes_counts_as_in_evaluate_policy(kit, monkeypatch, count, copies, first_action):
+    monkeypatch.setattr(Cost, "choose_round", lambda *_, **__: Round(count, copies))
+    make = kit.hidden_curriculum
+    model = kit.build_model("PPO", make)
+    nn.init.zeros_(model.policy.action_net.weight)
+    model.policy.action_net.bias.data[first_action] = 1
+    test, module = kit.write(model, make)
+
+    returns = kit.play(test, module).tolist()
+    envs = kit.DummyVecEnv([make] * copies)
+    expected, _ = kit.evaluate_policy(model, envs, count, return_episode_rewards=True, warn=False)
+    assert sorted(returns) == sorted(expected)
+    assert sum(returns) == (12 * 2 * copies if first_action == 0 else 0)
 
 
 def test_registered_id_is_known_to_another_process(kit, monkeypatch):

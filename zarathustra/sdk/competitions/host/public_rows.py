@@ -9,6 +9,7 @@ from functools import cached_property
 from pathlib import Path
 from typing import Final
 
+from zarathustra.core.competition import Competition
 from zarathustra.core.errors import Invalid, ZarathustraError
 from zarathustra.core.limits import MAX_TEST_SET_BYTES
 from zarathustra.core.reasons import Reason
@@ -72,21 +73,24 @@ class PublicRowsCheck:
         fetch = self._reader.artefacts.fetch
         linked = spec.attachments if isinstance(spec.preprocessing, PredictionFiles) else {}
         files = {name: await fetch(cid, max_bytes=MAX_PARAMETERS_BYTES) for name, cid in linked.items()}
-        async for part, content in self._iter_data_sets(project_id, spec):
+        competition = await self._reader.holdout.fetch_competition(project_id) if spec.is_competition else None
+        async for part, content in self._iter_data_sets(project_id, spec, competition):
             if share := self._measure(spec, part, content, files):
                 where = f"At least {share:.0%} of the hidden rows are also in your project {project_id}'s {part}"
-                return f"{where}, so entrants can look up their labels. {await self._advise(project_id, spec, part)}"
+                advice = self._advise(project_id, spec, competition, part)
+                return f"{where}, so entrants can look up their labels. {advice}"
         return ""
 
-    async def _iter_data_sets(self, project_id: ProjectId, spec: ProjectSpec) -> AsyncIterator[tuple[str, bytes]]:
+    async def _iter_data_sets(
+        self, project_id: ProjectId, spec: ProjectSpec, competition: Competition | None
+    ) -> AsyncIterator[tuple[str, bytes]]:
         """Yield a project's data sets that are public, or will be."""
         reader = self._reader
         if not (training := await fetch_referenced_file(reader, spec.get_file("evaluator"))):
             return
-        if not spec.is_competition:
+        if competition is None:
             yield TRAINING, training
             return
-        competition = await reader.holdout.fetch_competition(project_id)
         test_set = find_test_set_copy(competition.seal)
         if competition.is_released:
             yield RELEASED, test_set or await fetch_test_set(reader, project_id)
@@ -104,13 +108,10 @@ class PublicRowsCheck:
         known = (decode_training_rows if part == TRAINING else decode_rows)(spec, arrays, files)
         return measure_known_share(self._rows, known, target=name_target(self._spec), labels=list_labels(self._spec))
 
-    async def _advise(self, project_id: ProjectId, spec: ProjectSpec, part: str) -> str:
+    def _advise(self, project_id: ProjectId, spec: ProjectSpec, competition: Competition | None, part: str) -> str:
         if part == SEALED:
             return f"First call it off with `zarathustra project close {project_id}` (`project.close()` in Python)."
-        if part == RELEASED or not spec.is_competition or isinstance(spec.preprocessing, TextPreprocessing | None):
-            return NEW_ROWS
-        competition = await self._reader.holdout.fetch_competition(project_id)
-        if competition.is_released:
+        if competition is None or competition.is_released or isinstance(spec.preprocessing, TextPreprocessing | None):
             return NEW_ROWS
         table = _find_split_table(self._folder, competition.seal) or "FOLDER.split.csv beside its folder"
         return (

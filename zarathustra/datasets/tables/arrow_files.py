@@ -14,6 +14,12 @@ import pyarrow as pa
 from pyarrow import feather, parquet
 
 from zarathustra.datasets.tables.arrow_types import build_column, flatten_columns
+from zarathustra.datasets.tables.decoded_sizes import (
+    SHORTEN,
+    count_decoded_bytes,
+    count_file_bytes,
+    require_small_batches,
+)
 from zarathustra.datasets.tables.memory import require_allowance
 from zarathustra.datasets.tables.table import (
     MAX_CELLS,
@@ -47,7 +53,7 @@ def read_parquet(source: Path | bytes, request: Request) -> RawTable:
     total = sum(footer.row_group(group).num_rows for footer in footers for group in range(footer.num_row_groups))
     if not total:
         raise refuse("the table has no rows")
-    file_bytes = sum(len(part) if isinstance(part, bytes) else part.stat().st_size for part, _ in parts)
+    file_bytes = sum(count_file_bytes(part) for part, _ in parts)
     require_allowance(total, file_bytes, FEWER_ROWS)  # the sample's mask has a byte for each row
     batches: list[RawTable] = []
     rows = kept_bytes = 0
@@ -90,6 +96,7 @@ def _open_parquet(part: Path | bytes) -> parquet.ParquetFile:
 
 def _read_batches(parts: Sequence[tuple[Path | bytes, Mapping[str, str]]]) -> Iterator[pa.Table]:
     for part, partition in parts:
+        require_small_batches(part, BATCH_ROWS)
         file = _open_parquet(part)
         for group in range(file.num_row_groups):
             for batch in file.iter_batches(BATCH_ROWS, row_groups=[group], use_threads=False):
@@ -111,6 +118,8 @@ def read_feather(content: bytes, request: Request) -> RawTable:
     is_first_version = content.startswith(b"FEA1")  # which has no compression
     table = feather.read_table(pa.BufferReader(content)) if is_first_version else _read_ipc(content)
     table.validate(full=True)  # Arrow trusts the offsets in a file, and would crash on damaged ones
+    chunks = (chunk for column in table.columns for chunk in column.chunks)
+    require_allowance(sum(map(count_decoded_bytes, chunks)), len(content), SHORTEN)
     return read_arrow(table, request)
 
 

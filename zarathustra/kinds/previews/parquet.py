@@ -7,12 +7,16 @@ from typing import Final
 import pyarrow as pa
 from pyarrow import parquet
 
+from zarathustra.core.errors import Invalid
+from zarathustra.datasets.tables.decoded_sizes import require_small_batches
+
 MAX_COLUMNS: Final = 50
 
 
 def read_parquet_head(content: bytes, count: int) -> tuple[list[str], list[list[object]]]:
-    """Return the column names and the first rows of a Parquet file; nothing if it is malformed."""
-    with suppress(pa.ArrowException, OSError, StopIteration, ValueError, OverflowError):
+    """Return the column names and the first rows of a Parquet file; nothing if it is malformed or too large."""
+    with suppress(pa.ArrowException, OSError, StopIteration, ValueError, OverflowError, Invalid):
+        require_small_batches(content, count)
         file = parquet.ParquetFile(BytesIO(content), pre_buffer=False)  # an I/O thread can abort the exit
         names = file.schema_arrow.names[:MAX_COLUMNS]
         batch = next(file.iter_batches(count, columns=names, use_threads=False))

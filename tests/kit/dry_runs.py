@@ -15,8 +15,8 @@ async def never_score(*_: object) -> Trial:
     raise AssertionError("no dry run is due")
 
 
-def predict(outcome: Outcome, *, gain: int = 0) -> TryModel:
+def predict(outcome: Outcome, *, gain: int = 0, champion: int = 0) -> TryModel:
     async def score(*_: object) -> Trial:
-        return Trial(outcome, None, 0, gain, gain, gain, 0, 1, float(outcome is Outcome.IMPROVED), 1)
+        return Trial(outcome, None, champion, champion + gain, gain, gain, 0, 1, float(outcome is Outcome.IMPROVED), 1)
 
     return score

@@ -204,7 +204,8 @@ Your model is encrypted. Only operators can read it until it has won, and a miss
 
 PRICE_NOTE: Final = """\
 `submit` asks for at least half of the dry run's reward, or for `--min-reward`. A win that would earn less is
-NOT_IMPROVED, which costs the fee and keeps your model secret."""
+NOT_IMPROVED, which costs the fee and keeps your model secret. If the dry run earns very little, `submit` may stop
+until you pass `--min-reward`."""
 
 COMPETITION_RULES: Final = """\
 This is a competition with at most one winner. You register a hash of your entry before the deadline, and pay only

@@ -47,8 +47,8 @@ min_reward_option = click.option(
     "--min-reward",
     metavar="AMOUNT",
     help="Your entry's price in a continuous project, such as '0.2 ETH'. A smaller reward is a miss, which keeps the "
-    "entry secret. By default, half of the dry run's reward. It is required if the project has a Python evaluator and "
-    "no dry run is possible.",
+    "entry secret. By default, half of the dry run's reward. It is required if the project has a Python evaluator, and "
+    "a dry run is impossible or earns very little.",
 )
 
 

@@ -47,8 +47,17 @@ class ChampionRecord:
 
     def find_reward(self, model: Cid) -> Wei | None:
         """Return the reward of a model's latest dry run, if that was against this champion and gave scores."""
+        champion, reward = self._read_reward(model)
+        return reward if champion == self.champion else None
+
+    def find_outdated_reward(self, model: Cid) -> Wei | None:
+        """Return the reward of a model's latest dry run, if that was against another champion and gave scores."""
+        champion, reward = self._read_reward(model)
+        return None if champion == self.champion else reward
+
+    def _read_reward(self, model: Cid) -> tuple[str, Wei | None]:
         champion, _, reward = (read_record(f"dry-run-rewards/{self.project}", model) or "").partition(" ")
-        return Wei(int(reward)) if champion == self.champion and reward.isdecimal() else None
+        return champion, Wei(int(reward)) if reward.isdecimal() else None
 
 
 async def fetch_champion_record(

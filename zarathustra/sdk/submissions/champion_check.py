@@ -68,7 +68,10 @@ def _is_verdict_on_model(outcome: Outcome) -> bool:
 class ChampionCheck:
     """The last check before a commit. With `force`, it only reports and warns, and scores nothing.
 
-    `reward` is that of the dry run which the check has made or found, if that gave scores.
+    Attributes:
+        reward: The reward of the dry run that the check has made or found, if that gave scores.
+        failure: Why the check's own dry run gave no reward.
+        earlier_reward: The most that the model is known to have earned in a dry run against a former champion.
     """
 
     reader: Reader
@@ -77,7 +80,8 @@ class ChampionCheck:
     score: TryModel = try_model
     force: bool = False
     reward: Wei | None = field(default=None, init=False)
-    _failure: str = field(default="", init=False)  # why the check's own dry run gave no reward
+    failure: str = field(default="", init=False)
+    earlier_reward: Wei = field(default=Wei(0), init=False)
     _champions: set[str] = field(default_factory=set, init=False)  # met by this command, which may wait for a slot
 
     async def run(self, model: bytes, attempts: Attempts) -> None:
@@ -93,14 +97,16 @@ class ChampionCheck:
             await self._check_against(record, model, attempts)
             checked = record
 
-    async def find_reward(self, ticket: Ticket, model: bytes, *, may_score: bool) -> tuple[Wei | None, str]:
-        """Return a dry run's reward against the champion, or None and the reason. This makes one only if needed."""
-        if self.reward is None and not self._failure:
-            record = await fetch_champion_record(self.reader, ticket.project_id)
-            self.reward = record.find_reward(ticket.model_cid)
+    async def find_reward(self, ticket: Ticket, model: bytes, *, may_score: bool) -> None:
+        """Set `reward` or `failure` from a dry run against the champion. This makes one only if needed."""
+        if self.reward is None and not self.failure:
+            self._read_rewards(await fetch_champion_record(self.reader, ticket.project_id), ticket)
             if self.reward is None and may_score:
                 await self._make_dry_run(ticket.project_id, model)
-        return self.reward, self._failure
+
+    def _read_rewards(self, record: ChampionRecord, ticket: Ticket) -> None:
+        self.reward, self.failure = record.find_reward(ticket.model_cid), ""
+        self.earlier_reward = max(self.earlier_reward, record.find_outdated_reward(ticket.model_cid) or Wei(0))
 
     def _check_lost_tickets(self, attempts: Attempts) -> None:
         for index, commitment in attempts.unrecognized.items():
@@ -127,7 +133,7 @@ class ChampionCheck:
 
     async def _check_against(self, record: ChampionRecord, model: bytes, attempts: Attempts) -> None:
         project_id = attempts.ticket.project_id
-        self.reward, self._failure = record.find_reward(attempts.ticket.model_cid), ""
+        self._read_rewards(record, attempts.ticket)
         situation = await self._fetch_situation(record, attempts)
         if situation.has_new_champion and not situation.is_copy:
             self.notify(await self._describe_new_champion(situation.champion, attempts.ticket))
@@ -136,9 +142,9 @@ class ChampionCheck:
         if risk := find_risk(situation):
             reason = Reason.NEW_CHAMPION if situation.has_winner else Reason.BOND_AT_RISK
             override = "To accept that, submit again" if risk is Risk.CAPPED else OVERRIDE
-            self.stop(reason, _describe_risk(risk, situation, project_id, self._failure), override)
+            self.stop(reason, _describe_risk(risk, situation, project_id, self.failure), override)
         elif situation.dry_run is NoScore.IMPOSSIBLE:
-            self._warn(_describe_risk(Risk.UNTRIED, situation, project_id, self._failure))
+            self._warn(_describe_risk(Risk.UNTRIED, situation, project_id, self.failure))
         elif isinstance(situation.dry_run, Outcome):
             self.notify(Notice("dry run", PREDICTIONS[situation.dry_run]))
 
@@ -181,11 +187,11 @@ class ChampionCheck:
         try:
             trial = await predict_verdict(self.reader, project_id, model, self.score)
         except ZarathustraError as error:
-            self._failure = error.message
+            self.failure = error.message
             return NoScore.IMPOSSIBLE if isinstance(error, DryRunImpossibleError) else NoScore.FAILED
         self.reward = predict_reward(project, trial)
         if self.reward is None:
-            self._failure = f"the dry run ended with {trial.outcome.name}"
+            self.failure = f"the dry run ended with {trial.outcome.name}"
         return trial if _is_verdict_on_model(trial.outcome) else NoScore.FAILED
 
     async def _add_dry_run(self, situation: Situation, project_id: ProjectId, model: bytes) -> Situation:

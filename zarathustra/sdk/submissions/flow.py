@@ -37,7 +37,7 @@ from zarathustra.sdk.submissions.contributor import (
 from zarathustra.sdk.submissions.extending import Extender
 from zarathustra.sdk.submissions.full_queue import join_queue
 from zarathustra.sdk.submissions.notes import save_note, send_saved_note
-from zarathustra.sdk.submissions.pricing import MinReward, add_price, parse_min_reward, update_price
+from zarathustra.sdk.submissions.pricing import MinReward, PriceNeededError, Pricing, fetch_pricing
 from zarathustra.sdk.submissions.progress import log_result
 from zarathustra.sdk.submissions.retrying import Notice, Notify, log_notice, retry, skip_repeats
 from zarathustra.sdk.submissions.revealing import Revealer
@@ -207,7 +207,7 @@ async def _validate_and_save_model(
     reader = client.reader
     known = [path for path, _ticket in tickets.list_open(reader.deployment, client.address).tickets]
     model = await check_parameters(client, project_id, parameters)
-    stated = await parse_min_reward(check, project_id, min_reward)
+    pricing = await fetch_pricing(check, project_id, min_reward)
     if client.writer is not None:
         await reader.artefacts.probe()  # the account's own IPFS node must accept the model after the commit
     upload = await prepare_upload(client, tickets, project_id, model)
@@ -219,7 +219,7 @@ async def _validate_and_save_model(
             await check.run(model, attempts)
         elif offer := await reader.market.fetch_offer(project_id, attempts.pending):
             return attempts.ticket.with_price(offer.price)
-        return await add_price(check, attempts.ticket, model, stated)
+        return await pricing.add_price(attempts.ticket, model)
 
     path, ticket = await save_or_reuse_ticket(
         client, tickets, project_id, upload.cid, upload.content, known=known, seal=upload.seal, approve=approve
@@ -227,12 +227,12 @@ async def _validate_and_save_model(
     if check.force:
         tickets.mark_forced(ticket)
     if path in known:
-        await _check_unpaid_ticket(client, tickets, path, ticket, check)
-    return path, await update_price(client, tickets, path, ticket, check, stated)
+        await _check_unpaid_ticket(client, tickets, path, ticket, pricing)
+    return path, await pricing.update_price(path, ticket)
 
 
 async def _check_unpaid_ticket(
-    client: Client, tickets: TicketFolder, path: Path, ticket: Ticket, check: ChampionCheck
+    client: Client, tickets: TicketFolder, path: Path, ticket: Ticket, pricing: Pricing
 ) -> None:
     """Repeat the check for a ticket that an interrupted command saved, and archive the ticket if the check stops it."""
 
@@ -243,9 +243,10 @@ async def _check_unpaid_ticket(
     if model is None or not await is_unpaid():
         return
     try:
-        await check.run(read_saved_model(ticket, model), await fetch_attempts(client, ticket))
+        await pricing.check.run(read_saved_model(ticket, model), await fetch_attempts(client, ticket))
+        await pricing.reprice(ticket)
     except Invalid as error:
-        if error.reason not in STOP_REASONS:
+        if error.reason not in STOP_REASONS and not isinstance(error, PriceNeededError):
             raise
         # Another process may have paid during the check, and its transaction may be mined between two of these reads.
         if await is_unpaid() and await find_submission(client.reader, ticket) is None:
@@ -265,8 +266,8 @@ async def resume_submission(
 ) -> Entered:
     """Resume a submission that is saved on disk, and return once it is revealed, forfeited or final.
 
-    The commitment and the bond are sent first if they are not on chain yet, unless `ChampionCheck` stops that. Outages
-    are retried.
+    The commitment and the bond are sent first if they are not on chain yet, unless `ChampionCheck` stops that or
+    the model needs a stated price. Outages are retried.
 
     The callback `tell` gets the submission's state before and after the commit, and `notify` gets all other progress
     messages. If another model becomes the project's best meanwhile, `score` is called to test whether this model can
@@ -276,8 +277,9 @@ async def resume_submission(
     uploaded, this raises Invalid(BAD_TICKET) before paying.
     """
     check = ChampionCheck(client.reader, tickets, notify, score, force=tickets.is_forced(ticket))
-    await retry(lambda: _check_unpaid_ticket(client, tickets, path, ticket, check), notify)
-    priced = await retry(lambda: update_price(client, tickets, path, ticket, check), notify)
+    pricing = await retry(lambda: fetch_pricing(check, ticket.project_id), notify)
+    await retry(lambda: _check_unpaid_ticket(client, tickets, path, ticket, pricing), notify)
+    priced = await retry(lambda: pricing.update_price(path, ticket), notify)
     return await _commit_and_reveal(client, tickets, path, priced, tell, notify=notify, score=score)
 
 

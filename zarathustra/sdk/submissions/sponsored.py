@@ -35,7 +35,7 @@ from zarathustra.sdk.submissions.contributor import (
     probe_upload,
     read_saved_parameters,
 )
-from zarathustra.sdk.submissions.pricing import MinReward, add_price, parse_min_reward, update_price
+from zarathustra.sdk.submissions.pricing import MinReward, fetch_pricing
 from zarathustra.sdk.submissions.recipients import validate_recipients
 from zarathustra.sdk.submissions.retrying import Notify, log_notice
 from zarathustra.sdk.submissions.sealing import prepare_upload
@@ -103,25 +103,25 @@ async def prepare_entry(
     """Save a submission whose bond a sponsor will pay, and return its local record (ticket). This needs no ETH.
 
     If an unfinished submission of the same model exists, its ticket is reused. `submission resume` will not pay this
-    ticket's bond. Raises Invalid if operators would reject the model, and as `ChampionCheck` and `add_price` do.
+    ticket's bond. Raises Invalid if operators would reject the model, and as `ChampionCheck` and `Pricing` do.
     """
     check = ChampionCheck(client.reader, tickets, log_notice, force=force)
     model = await check_parameters(client, project_id, parameters)
-    stated = await parse_min_reward(check, project_id, min_reward)
+    pricing = await fetch_pricing(check, project_id, min_reward)
     upload = await prepare_upload(client, tickets, project_id, model)
     for path, ticket in find_open_tickets(client, tickets, project_id, upload.cid):
         if await is_unfinished(client.reader, ticket):
             tickets.leave_to_payer(ticket)
             tickets.keep_parameters(ticket, upload.content)
-            return await update_price(client, tickets, path, ticket, check, stated)
+            return await pricing.update_price(path, ticket)
     attempts = await fetch_attempts(client, await create_ticket(client, project_id, upload.cid, seal=upload.seal))
     if attempts.pending is not None:
         why = f"this model is already submission {attempts.pending}: submit it again to continue"
         raise Invalid(Reason.WRONG_PHASE, why)
     await check.run(model, attempts)
-    ticket = await add_price(check, attempts.ticket, model, stated)
+    ticket = await pricing.add_price(attempts.ticket, model)
     tickets.leave_to_payer(ticket)  # written first, so that `resume` cannot pay after a crash here
-    return await update_price(client, tickets, tickets.create(ticket, upload.content), ticket, check, stated)
+    return await pricing.update_price(tickets.create(ticket, upload.content), ticket)
 
 
 def sign_entry(key: EcdsaSecretKey, ticket: Ticket, payer: Address, tickets: TicketFolder | None = None) -> SignedEntry:

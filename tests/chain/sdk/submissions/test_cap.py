@@ -143,7 +143,10 @@ async def test_no_bond_is_paid_if_a_win_during_the_command_halves_the_reward(mar
     with pytest.raises(Invalid, match="another model has won meanwhile"):
         await within(enter(client, tickets, 1, model, score=score_while_the_owner_wins))
     assert not await market.reader.fetch_indexes_of(1, client.address)
-    assert (await within(enter(client, tickets, 1, model, score=score_while_the_owner_wins))).index == 3
+    price = trial.reward // 100  # the cap leaves less than the lowest default price
+    assert (
+        await within(enter(client, tickets, 1, model, score=score_while_the_owner_wins, min_reward=price))
+    ).index == 3
 
 
 @pytest.mark.parametrize(("spread", "is_noisy"), [(0.3, False), (0.4, True)])

@@ -6,6 +6,7 @@ import shutil
 import stat
 from dataclasses import dataclass, field, replace
 from pathlib import Path
+from unittest.mock import AsyncMock
 
 import pytest
 
@@ -30,7 +31,7 @@ from zarathustra.sdk.evaluation import dry_runs
 from zarathustra.sdk.network import polling
 from zarathustra.sdk.network.client import Client
 from zarathustra.sdk.projects.champion_records import fetch_champion_record
-from zarathustra.sdk.submissions import recipients, winner_key
+from zarathustra.sdk.submissions import flow, recipients, winner_key
 from zarathustra.sdk.submissions.extending import Extender
 from zarathustra.sdk.submissions.flow import commit_model, enter, find_ticket, resume_submission, wait_until_settled
 from zarathustra.sdk.submissions.progress import fetch_progress
@@ -80,11 +81,14 @@ class Trainer:
         notify = self.notices.append
         return await within(enter(self.client, self.tickets, 1, model, notify=notify, score=score, **options))
 
-    async def commit(self, model=MODEL, **options):
-        """Commit after a dry run that has won."""
+    async def record_dry_run(self, reward, outcome=Outcome.IMPROVED):
         record = await fetch_champion_record(self.client.reader, 1)
-        record.save_dry_run(compute_cid(model), Outcome.IMPROVED, REWARD)
-        return await commit_model(self.client, self.tickets, 1, model, self.notices.append, **options)
+        record.save_dry_run(compute_cid(MODEL), outcome, reward)
+
+    async def commit(self, **options):
+        """Commit after a dry run that has won."""
+        await self.record_dry_run(REWARD)
+        return await commit_model(self.client, self.tickets, 1, MODEL, self.notices.append, **options)
 
     async def resume(self, index):
         found = await find_ticket(self.client, self.tickets, 1, index)
@@ -209,6 +213,67 @@ async def test_python_evaluator_without_a_dry_run_needs_a_stated_price(trainer):
     await trainer.submit(score=never_score, force=True, min_reward="0.25 ETH")
     await trainer.submit(OTHER, force=True)
     assert [await trainer.fetch_price(index) for index in (1, 2)] == [ETHER // 4, REWARD // 2]
+
+
+@pytest.mark.parametrize("force", [False, True])
+async def test_dry_run_that_misses_or_earns_less_than_the_bond_needs_a_stated_price(trainer, force):
+    client, tickets = trainer.client, trainer.tickets
+    for score in (predict(Outcome.NOT_IMPROVED), predict(Outcome.IMPROVED, gain=TERMS.bond // RATE - 1)):
+        with pytest.raises(Invalid, match=r"needs a price.*lowest default price.*--min-reward"):
+            await trainer.submit(score=score, force=force)
+    await trainer.record_dry_run(TERMS.bond - 1)
+    for begin in (commit_model, prepare_entry):
+        with pytest.raises(Invalid, match="needs a price"):
+            await begin(client, tickets, 1, MODEL, force=force)
+    assert (await trainer.count_bonds(), tickets.list_all(trainer.market.deployment.chain_id, 1)) == (0, [])
+
+    await trainer.submit(score=never_score, force=force, min_reward="0")
+    assert await trainer.fetch_price() == 0
+
+
+@pytest.mark.parametrize(
+    ("max_reward", "floor"), [(ETHER, TERMS.bond), (200 * TERMS.bond, 2 * TERMS.bond)], ids=["bond", "maximum reward"]
+)
+async def test_shrunken_dry_run_cannot_push_the_default_price_below_the_floor(trainer, max_reward, floor):
+    await publish(trainer.market, replace(TERMS, max_reward=max_reward, pool=max_reward), artefacts=build_artefacts())
+    score = predict(Outcome.IMPROVED, gain=floor // RATE)
+    await enter(trainer.client, trainer.tickets, 2, MODEL, notify=trainer.notices.append, score=score)
+    assert (await trainer.market.reader.fetch_offer(2, 1)).price == floor
+    assert "the lowest default price" in trainer.output
+
+
+async def test_reward_that_halves_against_a_new_champion_needs_a_stated_price_or_another_dry_run(trainer):
+    await trainer.record_dry_run(ETHER)
+    await trainer.market.win_sealed(1, OTHER, improve(GAIN // 100))
+    bonds = await trainer.count_bonds()
+    with pytest.raises(Invalid, match=r"earns 0\.44 ETH against the new champion, but earned 1 ETH.*--min-reward"):
+        await trainer.submit(score=predict(Outcome.IMPROVED, gain=2_200_000, champion=900_000))
+    assert await trainer.count_bonds() == bonds
+
+    await trainer.record_dry_run(RATE * 2_200_000)
+    entered = await trainer.submit(score=never_score)
+    assert await trainer.fetch_price(entered.index) == RATE * 1_100_000
+
+
+async def test_resume_pays_no_bond_for_a_ticket_whose_dry_run_has_become_a_miss(trainer, monkeypatch):
+    with monkeypatch.context() as patch:
+        patch.setattr(flow, "commit", AsyncMock(side_effect=InterruptedError))
+        with pytest.raises(InterruptedError):
+            await trainer.commit()
+    [(path, ticket)] = trainer.tickets.list_open(trainer.market.deployment, trainer.client.address).tickets
+    await trainer.record_dry_run(0, Outcome.NOT_IMPROVED)
+
+    with pytest.raises(Invalid, match="needs a price"):
+        await resume_submission(trainer.client, trainer.tickets, path, ticket, score=never_score)
+
+    assert (await trainer.count_bonds(), trainer.tickets.is_archived(ticket)) == (0, True)
+
+
+async def test_paid_ticket_keeps_its_price_after_a_dry_run_that_misses(trainer):
+    index = await trainer.commit()
+    await trainer.record_dry_run(0, Outcome.NOT_IMPROVED)
+    await trainer.resume(index)
+    assert await trainer.fetch_price() == REWARD // 2
 
 
 async def test_price_that_is_malformed_or_out_of_reach_pays_nothing(trainer):

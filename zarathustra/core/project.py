@@ -25,6 +25,7 @@ MAX_TASKS = 255  # per submission, free and prepaid together
 MAX_OPEN_BLOCKS = 15_768_000  # how long a project may accept submissions
 MIN_TURN_BLOCKS = 10  # the head of a sealed project's queue gets these, even if its time to offer is over
 KEY_BLOCKS = 3_600  # anybody can undo a sealed model's win that has had no key for this long
+DEFAULT_ATTEMPTS = 4  # of each task in a continuous project
 
 # Several markets can share one set of operators. A project's id encodes its market.
 FIRST_MARKET = 0

@@ -6,7 +6,7 @@ from enum import Enum, auto
 from functools import cached_property
 from typing import Final
 
-from zarathustra.core.project import KEY_BLOCKS, Offer
+from zarathustra.core.project import DEFAULT_ATTEMPTS, KEY_BLOCKS, Offer
 from zarathustra.core.quorum import MIN_QUORUM_BPS, is_approved
 from zarathustra.core.task import OperatorSet
 from zarathustra.core.types import (
@@ -24,6 +24,9 @@ KEY_BYTES: Final = 32
 RECIPIENT_BLOCKS: Final = 7_200  # how old a file's list of recipients may be at its offer
 # No key is sent this close to its deadline: the owner could front-run it with `undoWin`, and keep the model.
 LATE_KEY_BLOCKS: Final = 100
+LEAKED_BYTES_PER_ATTEMPT: Final = 12  # that a Python evaluator can hide in a proposal's three scores
+FREE_TASKS: Final = 2  # of a submission that gets no verdict
+MATERIAL_LEAK_PERCENT: Final = 5  # of a model's tensors; a fifth of them, if each weight is rounded to a byte
 
 
 @dataclass(frozen=True)
@@ -162,6 +165,16 @@ class Tenure:
         changes = sorted({first, *(entry.published_at for entry in self.roster.keys.values())}, reverse=True)
         lists = (self.roster.get_recipients_at(block) for block in changes if first <= block <= last)
         return [recipients for recipients in lists if recipients.keys]
+
+
+def find_material_leak(max_attempts: int, *, tensor_bytes: int) -> int | None:
+    """Return how many bytes of a model a Python evaluator can leak, or None if that is no reason to hold it back.
+
+    The default number of attempts never is: only a model of a few hundred weights has anything to lose by it.
+    """
+    leaked = LEAKED_BYTES_PER_ATTEMPT * max_attempts * FREE_TASKS
+    is_material = 100 * leaked >= MATERIAL_LEAK_PERCENT * tensor_bytes
+    return leaked if is_material and max_attempts > DEFAULT_ATTEMPTS else None
 
 
 def is_usable_key(public: bytes) -> bool:

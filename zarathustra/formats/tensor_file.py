@@ -74,6 +74,11 @@ def read_metadata(raw: bytes) -> dict[str, str]:
     return _parse_metadata(_split_header_and_data(raw)[0].get("__metadata__", {}))
 
 
+def count_data_bytes(raw: bytes) -> int:
+    """Return the size of a file's tensors, without its header."""
+    return len(_split_header_and_data(raw)[1])
+
+
 def read_list_note(raw: bytes, name: str) -> list[object] | None:
     """Return a JSON list from a file's metadata, or None if it is missing or malformed. Operators accept any text."""
     with suppress(Invalid, KeyError, ValueError, RecursionError):

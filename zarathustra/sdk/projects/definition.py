@@ -6,7 +6,7 @@ from typing import Any, Final, Self, get_args
 
 from zarathustra.chain.block_time import EthereumBlocks
 from zarathustra.core.formatting.amounts import ETH, Token
-from zarathustra.core.project import RewardRule
+from zarathustra.core.project import DEFAULT_ATTEMPTS, RewardRule
 from zarathustra.core.types import ZERO_ADDRESS, Address, Bps, Micro, Ppm, Wei
 from zarathustra.formats.spec import ProjectSpec, SpecFile
 
@@ -92,7 +92,7 @@ class Terms:
     alpha_ppm: Ppm = Ppm(10_000)
     quorum_bps: Bps = Bps(6_600)
     seed_delay: int = 4
-    max_attempts: int = 4
+    max_attempts: int = DEFAULT_ATTEMPTS
     attempt_blocks: int = 30
     reveal_blocks: int = 50
     dispute_blocks: int = 7_200

@@ -15,11 +15,14 @@ from zarathustra.core.formatting.turns import RESTORE_TICKET
 from zarathustra.core.outcomes import SCORED, Outcome
 from zarathustra.core.project import Project
 from zarathustra.core.reasons import Reason
+from zarathustra.core.sealing import find_material_leak
 from zarathustra.core.types import ProjectId, SubmissionIndex, Wei
+from zarathustra.formats.tensor_file import count_data_bytes
 from zarathustra.sdk.evaluation.dry_runs import OTHER_FROZEN_WEIGHTS, Trial, check_cap_loss, predict_reward, try_model
 from zarathustra.sdk.network.client import Reader
 from zarathustra.sdk.projects.cap_warnings import fetch_contributor_warnings
 from zarathustra.sdk.projects.champion_records import ChampionRecord, fetch_champion_record
+from zarathustra.sdk.projects.download import fetch_spec
 from zarathustra.sdk.projects.models import fetch_model_cid
 from zarathustra.sdk.submissions.attempts import Attempts
 from zarathustra.sdk.submissions.retrying import Notice, Notify, build_warning
@@ -89,6 +92,8 @@ class ChampionCheck:
         project_id, checked = attempts.ticket.project_id, None
         self._check_lost_tickets(attempts)
         self._report_verdicts(attempts)
+        if attempts.ticket.seal is not None:
+            await self._check_leak(project_id, model)
         # Scoring takes time, in which yet another model can win.
         while (record := await fetch_champion_record(self.reader, project_id)) != checked:
             self._champions.add(record.champion)
@@ -113,6 +118,18 @@ class ChampionCheck:
             if not self.tickets.has_ticket(attempts.ticket.chain_id, attempts.ticket.project_id, commitment):
                 why = f"your submission {index} is not revealed, and this file does not restore its missing ticket"
                 self.stop(Reason.BOND_AT_RISK, f"{why}. {RESTORE_TICKET} This file would pay a bond of its own")
+
+    async def _check_leak(self, project_id: ProjectId, model: bytes) -> None:
+        max_attempts = (await self.reader.market.fetch_stored_project(project_id)).max_attempts
+        size = count_data_bytes(model)
+        leaked = find_material_leak(max_attempts, tensor_bytes=size)
+        if leaked and (await fetch_spec(self.reader, project_id, "evaluator")).has_python_evaluator:
+            why = (
+                f"this project allows {max_attempts} attempts for each verdict, so its evaluator could leak about "
+                f"{leaked:,} bytes through the scores without paying, and your weights have {size:,}. Read "
+                "`evaluator.py` first"
+            )
+            self.stop(Reason.BOND_AT_RISK, why)
 
     def stop(self, reason: Reason, why: str, override: str = OVERRIDE) -> None:
         """Raise Invalid, or only warn if the submission is forced."""

@@ -276,6 +276,18 @@ async def test_paid_ticket_keeps_its_price_after_a_dry_run_that_misses(trainer):
     assert await trainer.fetch_price() == REWARD // 2
 
 
+async def test_project_with_enough_attempts_to_leak_the_model_needs_force(trainer):
+    client, tickets = trainer.client, trainer.tickets
+    await publish(trainer.market, replace(TERMS, max_attempts=20), artefacts=build_artefacts())
+    for begin in (enter, prepare_entry):
+        with pytest.raises(Invalid, match=r"20 attempts.*leak about 480 bytes.*--force"):
+            await begin(client, tickets, 2, MODEL, min_reward="0.25 ETH")
+    assert not await trainer.market.reader.fetch_indexes_of(2, client.address)
+
+    entered = await enter(client, tickets, 2, MODEL, notify=trainer.notices.append, force=True, min_reward="0.25 ETH")
+    assert (entered.index, "could leak" in trainer.output) == (1, True)
+
+
 async def test_price_that_is_malformed_or_out_of_reach_pays_nothing(trainer):
     for price, cause in ((0.5, "whole number"), ("1", "needs a unit"), ("-1 ETH", "min-reward"), ("2 ETH", "no win")):
         with pytest.raises(Invalid, match=cause):

@@ -15,7 +15,7 @@ from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.reasons import Reason
 from zarathustra.core.sealing import RECIPIENT_BLOCKS, PublishedKey, Recipients, Roster, SignedKey, Tenure
 from zarathustra.core.task import OperatorSet
-from zarathustra.core.types import BlockHash, BlockNumber, OperatorId, SetVersion
+from zarathustra.core.types import BlockHash, BlockNumber, Bps, OperatorId, SetVersion
 
 
 class OperatorKeysReader:
@@ -42,11 +42,11 @@ class OperatorKeysReader:
             return Roster(OperatorSet(version, ()), {})
         return (await self._fetch_tenure(version, version, block)).roster
 
-    async def fetch_were_recipients(self, recipients: Recipients, offered_at: BlockNumber) -> bool:
+    async def fetch_were_recipients(self, recipients: Recipients, offered_at: BlockNumber, quorum_bps: Bps) -> bool:
         """Return whether untrusted `recipients` were the chain's list recently enough for an offer in that block.
 
-        An outdated list must also have had a quorum in that block. This needs neither logs nor old state. Raises
-        Retry(STALE_HEAD) if the node does not have the block yet.
+        An outdated list must also have had the project's quorum in that block. This needs neither logs nor old state.
+        Raises Retry(STALE_HEAD) if the node does not have the block yet.
         """
         head = await fetch_head(self._rpc)
         if head.number < offered_at:
@@ -61,7 +61,7 @@ class OperatorKeysReader:
         while tenure.replaced_at is not None and tenure.replaced_at <= offered_at:
             version = SetVersion(version + 1)
             tenure = await self._fetch_tenure(version, latest, block)
-        return tenure.roster.accepts(recipients, offered_at=offered_at)
+        return tenure.roster.accepts(recipients, offered_at=offered_at, quorum_bps=quorum_bps)
 
     async def fetch_valid_recipients(self, offered_at: BlockNumber) -> list[Recipients]:
         """Return every list that is recent enough for an offer in a block, newest first. It may be a future block."""

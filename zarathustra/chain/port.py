@@ -19,6 +19,7 @@ from zarathustra.core.task import OperatorSet, Task
 from zarathustra.core.types import (
     Address,
     BlockNumber,
+    Bps,
     Cid,
     OperatorId,
     ProjectId,
@@ -215,7 +216,7 @@ class TaskReader(Protocol):
         """Return the seller and offer of a submission that has revealed `cid`, or None for a plain model."""
         ...
 
-    async def fetch_were_recipients(self, recipients: Recipients, offered_at: BlockNumber) -> bool:
+    async def fetch_were_recipients(self, recipients: Recipients, offered_at: BlockNumber, quorum_bps: Bps) -> bool:
         """Return whether a sealed file's recipients were the chain's list recently enough for its offer."""
         ...
 

@@ -203,9 +203,9 @@ class ChainTaskReader:
         """Return the seller and offer of a submission that has revealed `cid`, or None for a plain model."""
         return await self._market_reader.fetch_seal(project_id, index, cid)
 
-    async def fetch_were_recipients(self, recipients: Recipients, offered_at: BlockNumber) -> bool:
+    async def fetch_were_recipients(self, recipients: Recipients, offered_at: BlockNumber, quorum_bps: Bps) -> bool:
         """Return whether a sealed file's recipients were the chain's list recently enough for its offer."""
-        return await self._keys.fetch_were_recipients(recipients, offered_at)
+        return await self._keys.fetch_were_recipients(recipients, offered_at, quorum_bps)
 
     async def fetch_turn_blocks(self) -> int:
         """Return the length in blocks of each operator's turn to post verdicts on chain."""

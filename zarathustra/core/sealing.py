@@ -135,15 +135,15 @@ class Roster:
         keys = (entry.key for entry in self.keys.values() if entry.published_at <= block)
         return Recipients(self.operators.version, tuple(keys))
 
-    def accepts(self, recipients: Recipients, *, offered_at: int) -> bool:
+    def accepts(self, recipients: Recipients, *, offered_at: int, quorum_bps: Bps) -> bool:
         """Return whether an offer, made while this set was the newest, may use a list that the chain had recently.
 
-        An outdated list needs a quorum. Otherwise a contributor could choose one that gets no verdict, and block the
-        queue with free expiries. Keys that were published after the offer do not affect the result.
+        An outdated list needs the project's quorum. Otherwise a contributor could choose one that gets no verdict, and
+        block the queue with free expiries. Keys that were published after the offer do not affect the result.
         """
         published = {member: entry for member, entry in self.published.items() if entry.published_at <= offered_at}
         roster = Roster(self.operators, published)
-        return recipients == roster.recipients or roster.has_quorum(among=recipients)
+        return recipients == roster.recipients or roster.has_quorum(quorum_bps, among=recipients)
 
 
 @dataclass(frozen=True)

@@ -24,6 +24,7 @@ from zarathustra.core.types import (
     MAX_OPERATORS,
     Address,
     BlockNumber,
+    Bps,
     ProjectId,
     SetVersion,
     validate_length,
@@ -97,13 +98,13 @@ def read_header(file: bytes) -> Header:
 
 
 async def validate_header(
-    file: bytes, seal: Seal, were_recipients: Callable[[Recipients, BlockNumber], Awaitable[bool]]
+    file: bytes, seal: Seal, quorum_bps: Bps, were_recipients: Callable[[Recipients, BlockNumber, Bps], Awaitable[bool]]
 ) -> None:
     """Raise Invalid(BAD_SEAL) unless a challenger's header agrees with the chain. The start of its file suffices."""
     header = read_header(file)
     if (header.seller, header.key_hash) != (seal.seller, seal.offer.key_hash):
         raise Invalid(Reason.BAD_SEAL, "the model is sealed for another submission")
-    if not await were_recipients(header.recipients, seal.offer.offered_at):
+    if not await were_recipients(header.recipients, seal.offer.offered_at, quorum_bps):
         raise Invalid(Reason.BAD_SEAL, "the model is sealed for other operators")
 
 

@@ -13,7 +13,7 @@ from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.reasons import Reason
 from zarathustra.core.sealing import Recipients, Seal
 from zarathustra.core.task import Task
-from zarathustra.core.types import BlockNumber, Cid, ProjectId, SubmissionIndex
+from zarathustra.core.types import BlockNumber, Bps, Cid, ProjectId, SubmissionIndex
 from zarathustra.formats.release_key import KeyPair
 from zarathustra.formats.sealed_model import MAX_OVERHEAD_BYTES, find_model_key, open_model, validate_header
 from zarathustra.store.cid import parse_cid
@@ -31,7 +31,7 @@ class SealReader(Protocol):
 
     async def fetch_seal(self, project_id: ProjectId, index: SubmissionIndex, cid: Cid) -> Seal | None: ...
 
-    async def fetch_were_recipients(self, recipients: Recipients, offered_at: BlockNumber) -> bool: ...
+    async def fetch_were_recipients(self, recipients: Recipients, offered_at: BlockNumber, quorum_bps: Bps) -> bool: ...
 
 
 @dataclass(frozen=True)
@@ -40,6 +40,7 @@ class SealedFile:
 
     cid: Cid
     seal: Seal
+    quorum_bps: Bps
     is_champion: bool
 
 
@@ -59,7 +60,7 @@ class SealedModels:
             "challenger": (task.submission_index, task.input.challenger_cid),
         }
         return {
-            name: SealedFile(cid, seal, is_champion=name == "champion")
+            name: SealedFile(cid, seal, task.quorum_bps, is_champion=name == "champion")
             for name, (index, cid) in models.items()
             if (seal := await self._chain.fetch_seal(task.project_id, index, cid)) is not None
         }
@@ -81,7 +82,7 @@ class SealedModels:
         start = await fetch_header(self._artefacts, file.cid, size=size, limit=max_bytes + MAX_OVERHEAD_BYTES)
         if file.is_champion:
             return self._unlock_champion(start)
-        await validate_header(start, file.seal, self._chain.fetch_were_recipients)
+        await validate_header(start, file.seal, file.quorum_bps, self._chain.fetch_were_recipients)
         if (key := offer.key or find_model_key(start, self._own)) is None:
             raise Retry(Reason.NOT_RECIPIENT, "the model is not sealed for this operator's key")
         return key

@@ -24,6 +24,7 @@ from zarathustra.chain.stored import RewardStatus
 from zarathustra.core.digests import Domain, offer_digest
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.project import KEY_BLOCKS, MIN_TURN_BLOCKS, Offer
+from zarathustra.core.quorum import MIN_QUORUM_BPS
 from zarathustra.core.sealing import LATE_KEY_BLOCKS, Recipients
 from zarathustra.formats.sealed_model import derive_operator_key, hash_key, open_model
 from zarathustra.signing.ecdsa import sign_digest
@@ -166,11 +167,15 @@ async def test_recipients_follow_publications_and_operator_sets(rpc):
     valid = [late.recipients, Recipients(1, PUBLIC_KEYS[:3]), early.recipients, Recipients(1, PUBLIC_KEYS[1:2])]
     assert await reader.fetch_valid_recipients(late_block) == valid
     assert await reader.fetch_valid_recipients(late_block + 7_200) == valid[:1]
-    assert await reader.fetch_were_recipients(early.recipients, early_block)
-    accepted = [await reader.fetch_were_recipients(recipients, late_block) for recipients in valid]
+    assert await reader.fetch_were_recipients(early.recipients, early_block, MIN_QUORUM_BPS)
+    accepted = [await reader.fetch_were_recipients(recipients, late_block, MIN_QUORUM_BPS) for recipients in valid]
     assert accepted == [True, True, False, False]  # an outdated list without a quorum would expire for free
-    assert not await reader.fetch_were_recipients(late.recipients, early_block)
+    accepted = [await reader.fetch_were_recipients(recipients, late_block, 7_500) for recipients in valid]
+    assert accepted == [True, False, False, False]
+    assert not await reader.fetch_were_recipients(late.recipients, early_block, MIN_QUORUM_BPS)
     for set_id in (0, 2, 3, 2**64 - 1):
-        assert not await reader.fetch_were_recipients(replace(early.recipients, set_id=set_id), late_block)
+        assert not await reader.fetch_were_recipients(
+            replace(early.recipients, set_id=set_id), late_block, MIN_QUORUM_BPS
+        )
     with pytest.raises(Retry):
-        await reader.fetch_were_recipients(late.recipients, late_block + 1)
+        await reader.fetch_were_recipients(late.recipients, late_block + 1, MIN_QUORUM_BPS)

@@ -232,9 +232,13 @@ class FakeChain:
         offer = self.offers.get((project_id, index))
         return offer and Seal(Seller(DEPLOYMENT.model_submission, project_id, CONTRIBUTOR), offer)
 
-    async def fetch_were_recipients(self, recipients: Recipients, offered_at: BlockNumber) -> bool:
+    async def fetch_were_recipients(self, recipients: Recipients, offered_at: BlockNumber, quorum_bps: Bps) -> bool:
         self._check_reachable()
-        return recipients in await self.fetch_valid_recipients(offered_at)
+        is_recent = recipients in await self.fetch_valid_recipients(offered_at)
+        version = max((number for number, block in self._sealed_at.items() if block <= offered_at), default=0)
+        return is_recent and Roster(self._sets[version], self.operator_keys).accepts(
+            recipients, offered_at=offered_at, quorum_bps=quorum_bps
+        )
 
     async def fetch_min_operators(self) -> int:
         self._check_reachable()

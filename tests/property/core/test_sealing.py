@@ -6,6 +6,7 @@ from hypothesis import strategies as st
 from tests.kit.chain.tasks import build_operators
 from tests.kit.derived import derive_bytes
 from zarathustra.core.project import DEFAULT_ATTEMPTS
+from zarathustra.core.quorum import MIN_QUORUM_BPS
 from zarathustra.core.sealing import RECIPIENT_BLOCKS, PublishedKey, Recipients, Roster, Tenure, find_material_leak
 
 OPERATORS = build_operators(1, 1, 1, 1)
@@ -45,9 +46,10 @@ def test_outdated_list_needs_a_quorum_in_the_set_of_the_offer():
     roster = Roster(OPERATORS, dict(zip(OPERATORS.stakes, entries, strict=True)))
     half, most = Recipients(OPERATORS.version, keys[:2]), Recipients(OPERATORS.version, keys[:3])
 
-    assert roster.accepts(half, offered_at=2)  # the chain had no better list
-    assert not roster.accepts(half, offered_at=3)
-    assert roster.accepts(most, offered_at=4)
+    assert roster.accepts(half, offered_at=2, quorum_bps=MIN_QUORUM_BPS)  # the chain had no better list
+    assert not roster.accepts(half, offered_at=3, quorum_bps=MIN_QUORUM_BPS)
+    assert roster.accepts(most, offered_at=4, quorum_bps=MIN_QUORUM_BPS)
+    assert not roster.accepts(most, offered_at=4, quorum_bps=7_500)
 
 
 def test_key_that_is_copied_after_the_offer_adds_no_stake():
@@ -55,7 +57,7 @@ def test_key_that_is_copied_after_the_offer_adds_no_stake():
     entries = [*(PublishedKey(key, 1) for key in keys), PublishedKey(keys[0], 9)]
     roster = Roster(OPERATORS, dict(zip(OPERATORS.stakes, entries, strict=True)))
 
-    assert not roster.accepts(Recipients(OPERATORS.version, keys[:2]), offered_at=8)
+    assert not roster.accepts(Recipients(OPERATORS.version, keys[:2]), offered_at=8, quorum_bps=MIN_QUORUM_BPS)
 
 
 def test_leak_is_material_from_a_twentieth_of_the_model_and_never_with_default_terms():

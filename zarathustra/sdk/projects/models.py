@@ -42,7 +42,8 @@ async def fetch_model(
     key = seal.offer.key or key or await _wait_for_key(reader, project_id, index)
     file = await reader.artefacts.fetch(cid, max_bytes=MAX_ARTEFACT_BYTES)
     if checks_header:
-        await validate_header(file, seal, reader.tasks.fetch_were_recipients)
+        quorum_bps = (await reader.market.fetch_stored_project(project_id)).quorum_bps
+        await validate_header(file, seal, quorum_bps, reader.tasks.fetch_were_recipients)
     return await asyncio.to_thread(open_model, file, key)
 
 

@@ -27,7 +27,7 @@ jobs:
       - uses: actions/setup-python@v6
         with:
           python-version: "3.11"
-      - uses: actions/cache@v4
+      - uses: actions/cache@v5
         with:
           path: .cache/real-parts/geth
           key: geth-${{ runner.os }}-${{ runner.arch }}-${{ hashFiles('devnet/parts/geth.py') }}
@@ -71,7 +71,7 @@ jobs:
       - name: Start a local cluster for the chart's tests
         if: startsWith(matrix.part, 'chart')
         uses: helm/kind-action@v1
-      - uses: actions/cache@v4
+      - uses: actions/cache@v5
         with:
           path: .cache/real-parts/geth
           key: geth-${{ runner.os }}-${{ runner.arch }}-${{ hashFiles('devnet/parts/geth.py') }}

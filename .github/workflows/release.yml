@@ -42,7 +42,7 @@ jobs:
           if found is None or not found[1].strip():
               sys.exit(f"CHANGELOG.md has no section for {version}")
           pathlib.Path("notes.md").write_text(found[1], encoding="utf-8")
-      - uses: actions/cache@v4
+      - uses: actions/cache@v5
         with:
           path: .cache/real-parts/geth
           key: geth-${{ runner.os }}-${{ runner.arch }}-${{ hashFiles('devnet/parts/geth.py') }}
@@ -74,8 +74,8 @@ jobs:
       - uses: actions/checkout@v5
         with:
           persist-credentials: false
-      - uses: docker/setup-buildx-action@v3
-      - uses: docker/login-action@v3
+      - uses: docker/setup-buildx-action@v4
+      - uses: docker/login-action@v4
         with:
           registry: ghcr.io
           username: ${{ github.actor }}
@@ -89,7 +89,7 @@ jobs:
             echo "image=$image@$digest"
             echo "version=${GITHUB_REF_NAME#v}"
           } >> "$GITHUB_OUTPUT"
-      - uses: docker/build-push-action@v6
+      - uses: docker/build-push-action@v7
         id: build
         with:
           context: .

@@ -25,7 +25,7 @@ jobs:
       - uses: actions/setup-python@v6
         with:
           python-version: "3.11"
-      - uses: actions/cache@v4
+      - uses: actions/cache@v5
         with:
           path: .cache/real-parts/geth
           key: geth-${{ runner.os }}-${{ runner.arch }}-${{ hashFiles('devnet/parts/geth.py') }}

@@ -23,6 +23,7 @@ from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.reasons import Reason
 from zarathustra.formats.hosted_rows import LINK, HostedFile, HostedRows, Index, parse_index
 from zarathustra.formats.metadata import DatasetInfo, Metadata, parse_metadata, restore_terms
+from zarathustra.runtime.version import VERSION
 from zarathustra.sdk.network.config import Network
 from zarathustra.sdk.projects import hosted_files, hosted_requests
 from zarathustra.sdk.projects.hosted_files import validate_hosted_rows
@@ -308,6 +309,19 @@ async def test_download_waits_as_long_as_the_server_asks(server, waits, status, 
     with print_warnings(warnings.append):
         assert (await pull(server))[0] == CONTENTS
     assert (waits, len(warnings)) == ([seconds], 1 if seconds else 0)
+
+
+async def test_download_names_its_client_and_outlasts_the_five_minute_limit_of_hugging_face(server, waits):
+    agents = set()
+
+    async def limit(request, _content):
+        agents.add(request.headers["User-Agent"])
+        left = 290 - sum(waits)
+        return web.Response(status=429, headers={"ratelimit": f'"resolvers";r=0;t={left:.0f}'}) if left > 0 else None
+
+    server.intercept = limit
+    assert (await pull(server))[0] == CONTENTS
+    assert (waits, agents) == ([290], {f"zarathustra/{VERSION}"})
 
 
 @pytest.mark.parametrize(

@@ -1,4 +1,4 @@
-"""Tests the parser of `Retry-After`."""
+"""Tests the parser of `Retry-After` and `RateLimit`."""
 
 import pytest
 
@@ -25,3 +25,19 @@ NOW = "Wed, 21 Oct 2026 07:28:00 GMT"
 )
 def test_number_or_date_is_parsed_to_seconds(text: str, date: str, seconds: float | None) -> None:
     assert parse_retry_after({"Retry-After": text, "Date": date}) == seconds
+
+
+@pytest.mark.parametrize(
+    ("text", "seconds"),
+    [
+        ('"resolvers";r=0;t=280', 280),
+        ('"api"; t=55; r=0; pk=:YQ==:', 55),
+        ('"minute";r=0;t=20, "hour";r=0;t=900, "day";r=7;t=80000', 900),
+        (f'"api";r=0;t={"9" * 5000}', MAX_RETRY_AFTER_SECONDS),
+        *((text, None) for text in ('"api";r=499;t=55', '"api";r=0', '"api";r=0;t=-5', "t=55")),
+    ],
+    ids=lambda value: str(value)[:30],
+)
+def test_exhausted_quota_asks_to_wait_for_its_reset(text: str, seconds: float | None) -> None:
+    assert parse_retry_after({"RateLimit": text}) == seconds
+    assert parse_retry_after({"RateLimit": text, "Retry-After": "3"}) == 3

@@ -17,6 +17,7 @@ from zarathustra.core.errors import Invalid, Retry, ZarathustraError
 from zarathustra.core.reasons import Reason
 from zarathustra.core.ssrf import PRIVATE_NETWORKS
 from zarathustra.formats.metadata import WEB_SCHEMES
+from zarathustra.runtime.version import VERSION
 from zarathustra.sdk.network.config import Network
 from zarathustra.store.endpoints import is_loopback
 from zarathustra.system.http_client import (
@@ -35,10 +36,11 @@ from zarathustra.telemetry.user_warnings import warn_user
 
 T = TypeVar("T")
 
+USER_AGENT: Final = f"zarathustra/{VERSION}"
 MIN_BYTES: Final = 64 << 10  # in each stall period; otherwise a host could hold a command by sending single bytes
 # These limits apply to the tries since the last progress.
 MAX_TRIES: Final = 7  # they span half a minute
-MAX_THROTTLED_TRIES: Final = 9  # they outlast a limit per minute, even if the server sends no Retry-After
+MAX_THROTTLED_TRIES: Final = 9  # they outlast a limit per minute, even if the server names no wait
 MAX_STALLS: Final = 2
 MAX_WAIT_SECONDS: Final = 900  # the longest window of common rate limits
 ANNOUNCED_WAIT_SECONDS: Final = 5
@@ -71,7 +73,7 @@ class Body:
 
 
 class Throttled(Retry):
-    """A server limits our requests. `seconds` is its Retry-After, or zero."""
+    """A server limits our requests. `seconds` is the wait that it asks for, or zero."""
 
     def __init__(self, seconds: float, **details: object) -> None:
         super().__init__(Reason.UNAVAILABLE, "the server of the training rows limits requests", **details)
@@ -111,7 +113,7 @@ class HostClient:
 
     @asynccontextmanager
     async def _open_range(self, url: URL, start: int | None) -> AsyncIterator[Body]:
-        headers = {"Accept-Encoding": "identity"}
+        headers = {"Accept-Encoding": "identity", "User-Agent": USER_AGENT}
         if start is not None:
             headers["Range"] = f"bytes={start}-"
         try:

@@ -1,6 +1,7 @@
 """The directory of gateways: the URLs that members of the latest operator sets have published, with their stakes."""
 
 import math
+import re
 from collections import defaultdict
 from collections.abc import Awaitable, Callable, Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
@@ -16,6 +17,7 @@ from zarathustra.core.types import OperatorId, SetVersion, Wei
 
 LISTED_SETS: Final = 3  # operators still serve the tasks of earlier sets, and a task may outlive an epoch
 MAX_URL_LENGTH: Final = 256
+HOST: Final = re.compile(r"[a-z0-9._:-]+")  # a DNS name, IPv4 or IPv6
 
 FetchUrls = Callable[[Sequence[OperatorId]], Awaitable[Mapping[OperatorId, str]]]
 """Return the URLs that these operators have published on chain. The others may be missing or empty."""
@@ -131,6 +133,8 @@ def normalize_url(text: str) -> str:
         raise Invalid(Reason.BAD_ARGUMENT, "the gateway's URL is malformed", url=text) from error
     if url.scheme not in {"https", "http"} or not url.raw_host:
         raise Invalid(Reason.BAD_ARGUMENT, "a gateway's URL starts with https:// and a host name", url=text)
+    if not HOST.fullmatch(url.raw_host):  # alerts quote the URL, and a chat takes <!channel> for a mention
+        raise Invalid(Reason.BAD_ARGUMENT, "a gateway's host is a DNS name or an IP address", url=text)
     if url.raw_user is not None or url.raw_password is not None or url.raw_query_string or url.raw_fragment:
         raise Invalid(Reason.BAD_ARGUMENT, "a gateway's URL is public, and has no login, query or fragment")
     return str(url).rstrip("/")

@@ -58,6 +58,7 @@ def test_host_that_serves_several_operators_counts_once() -> None:
         *("", "a.test", "ftp://a.test", "https://", "https://u:p@a.test", "https://a.test?x=1", "https://a.test/#x"),
         *("https://a.test:99999", "https://[", "https://a.test/\n", "https://ä.test", "https://a.test/" + "x" * 256),
         *("https://[]@", "https://[:]", "https://[:v]", "https://[...::1]"),
+        *("https://<!channel>", "https://a<!here>.test", "https://`a`.test", "https://[2001:db8::1%<!channel>]"),
     ],
 )
 def test_malformed_url_is_rejected_and_left_out_of_the_directory(url: str) -> None:
@@ -112,3 +113,15 @@ def test_handshake_keeps_its_meaning_when_a_later_release_adds_a_key() -> None:
 def test_malformed_handshake_is_rejected(change: dict[str, object]) -> None:
     with pytest.raises(Invalid):
         parse_handshake(json.dumps(Handshake(DOMAIN, frozenset({A})).to_json() | change).encode())
+
+
+@pytest.mark.parametrize(
+    ("url", "normalized"),
+    [
+        ("https://Gate_way-1.test:8443/", "https://gate_way-1.test:8443"),
+        ("https://[2001:DB8::1]", "https://[2001:db8::1]"),
+        ("https://a.test/<!channel>", "https://a.test/%3C!channel%3E"),
+    ],
+)
+def test_valid_url_is_normalized_without_markup(url: str, normalized: str) -> None:
+    assert normalize_url(url) == normalized

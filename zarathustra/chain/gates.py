@@ -8,7 +8,7 @@ from typing import Final, TypeVar
 
 from zarathustra.chain.abi import decode_fact_of
 from zarathustra.chain.calls import ViewCall, fetch_head, fetch_view
-from zarathustra.chain.events.logs import LogFilter, Pace, scan_spans
+from zarathustra.chain.events.logs import Log, LogFilter, Pace, scan_spans
 from zarathustra.chain.nodes.rpc import Rpc
 from zarathustra.chain.port import Deployment
 from zarathustra.chain.stored import StoredProject
@@ -47,21 +47,28 @@ class GateReader:
         """
         if project_id in self._gates:
             return self._gates[project_id]
-        named = await self._fetch_gate(project_id, project.created_at)
-        if project.status is not ProjectStatus.BASELINE:
+        named, is_certain = await self._fetch_gate(project_id, project.created_at)
+        if is_certain and project.status is not ProjectStatus.BASELINE:
             self._gates[project_id] = named
         return named
 
-    async def _fetch_gate(self, project_id: ProjectId, created_at: BlockNumber) -> GateNamed | None:
-        """Read a project's gate. Since contracts 0.3.0, storage tells a missing log from a missing gate."""
-        view = ViewCall(self._deployment.get_market(project_id), "gateOf", (project_id,))
-        has_view = view.function in view.contract.abi.functions
+    async def _fetch_gate(self, project_id: ProjectId, created_at: BlockNumber) -> tuple[GateNamed | None, bool]:
+        """Return a project's gate, and whether a node that has all logs would give the same result."""
+        market = self._deployment.get_market(project_id)
+        if market.abi.find_event(GateNamed.__name__) is None:
+            return None, True
+        view = ViewCall(market, "gateOf", (project_id,))
+        has_view = view.function in market.abi.functions  # since contracts 0.3.0
         if has_view and view.parse(await fetch_view(self._rpc, view))[0] == ZERO_ADDRESS:
-            return None
-        named = await self._find_first_event(GateNamed, created_at, (await fetch_head(self._rpc)).number, project_id)
-        if has_view and named is None:
+            return None, True
+        head = await fetch_head(self._rpc)
+        if named := await self._find_first_event(GateNamed, created_at, head.number, project_id):
+            return named, True
+        if has_view:
             raise Retry(Reason.RPC_ERROR, "node lacks GateNamed", block=created_at)
-        return named
+        # Nodes prune their oldest logs first, and a gate is never named before its project is created.
+        creation = await self._find_first_log("ProjectCreated", created_at, created_at, project_id)
+        return None, creation is not None
 
     async def find_data(
         self, project_id: ProjectId, index: SubmissionIndex, first: BlockNumber, last: BlockNumber
@@ -80,13 +87,22 @@ class GateReader:
 
         Returns None if there is none, or if the market's release does not have this event.
         """
+        log = await self._find_first_log(event_class.__name__, first, last, project_id, *subject)
+        if log is None:
+            return None
+        event = self._deployment.get_market(project_id).abi.events[log.topics[0]]
+        return decode_fact_of(event_class, event, log.topics, log.data)
+
+    async def _find_first_log(
+        self, name: str, first: BlockNumber, last: BlockNumber, project_id: ProjectId, *subject: int
+    ) -> Log | None:
         market = self._deployment.get_market(project_id)
-        event = market.abi.find_event(event_class.__name__)
+        event = market.abi.find_event(name)
         if event is None:
             return None
         topics = tuple(number.to_bytes(WORD) for number in (project_id, *subject))
         log_filter = LogFilter((market.address,), (event.hash,), topics)
         async for span in scan_spans(self._rpc, log_filter, first, last, pace=self._pace):
             for log in span.logs:
-                return decode_fact_of(event_class, event, log.topics, log.data)
+                return log
         return None

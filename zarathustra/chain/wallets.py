@@ -1,6 +1,5 @@
 """Simulations that show whether a wallet can receive a prize, and whether a smart account confirms a signature."""
 
-import re
 from typing import Final
 
 from zarathustra.chain.calls import LATEST, fetch_code
@@ -21,7 +20,6 @@ RESERVED_PREFIX: Final = bytes(18)  # precompiles, and burn addresses such as 0x
 _TRANSFER: Final = keccak(b"transfer(address,uint256)")[:4]
 _TOKEN_VIEWS: Final = (keccak(b"decimals()")[:4], keccak(b"totalSupply()")[:4])
 _IS_VALID_SIGNATURE: Final = keccak(b"isValidSignature(bytes32,bytes)")[:4]  # also ERC-1271's result for "valid"
-_HALTED: Final = re.compile(r"out ?of ?gas|opcode|invalid ?jump|stack ?(under|over)flow|evm error", re.I)
 
 
 def is_dead_end(deployment: Deployment, address: Address) -> bool:
@@ -80,6 +78,6 @@ async def _simulate(rpc: Rpc, sender: Address, to: Address, data: bytes, *, valu
     except CallReverted:
         return None
     except Refused as error:
-        if _HALTED.search(error.message):
+        if error.is_evm_halt:
             return None
         raise

@@ -42,6 +42,11 @@ _RATE_WORDS: Final = re.compile(
 _CALL_WORDS: Final = re.compile(r"\b(batch|blocks?|range|logs?|results?|response size)\b", re.I)
 _TIMEOUT_WORDS: Final = re.compile(r"\brequest timed? ?out", re.I)  # the provider's own time limit
 _FUNDS_WORDS: Final = re.compile(r"insufficient ?funds|exceeds account balance", re.I)  # only sets the reason
+_HALT_WORDS: Final = re.compile(
+    r"out ?of ?gas|opcode|invalid ?jump|stack ?(underflow|overflow|limit)|evm error|gas uint64 overflow"
+    r"|return data out of bounds",
+    re.I,
+)
 _HEX: Final = re.compile(r"0x(?:[0-9a-fA-F]{2})*\b")
 
 Parse = Callable[[Any], Any]
@@ -106,6 +111,11 @@ class Refused(Retry):
 
     def __init__(self, message: str, **details: object) -> None:
         super().__init__(Reason.LOW_BALANCE if _FUNDS_WORDS.search(message) else Reason.RPC_ERROR, message, **details)
+
+    @property
+    def is_evm_halt(self) -> bool:
+        """Whether the node ran the call, and its code failed without a revert, for example by running out of gas."""
+        return bool(_HALT_WORDS.search(self.message))
 
 
 def build_body(calls: Sequence[Call]) -> Any:

@@ -251,11 +251,13 @@ async def find_error(rpc: Rpc, view: ViewCall, *, gas: int | GasUse) -> str | No
 async def call_source(rpc: Rpc, view: ViewCall, *, gas: int | GasUse = VIEW_GAS) -> bytes:
     """Simulate a call that reaches the external staking contract, such as the EigenLayer adapter.
 
-    Raises Invalid(REVERTED) if the call reverts or runs out of gas.
+    Raises Invalid(REVERTED) if the call reverts or runs out of gas, and Retry if the node does not run it.
     """
     (limit,) = await fetch_gas_limits(rpc, gas)
     try:
         with explain_reverts(f"call {view.function}"):
             return bytes(await rpc.w3.eth.call({**view.to_transaction(), "gas": limit}, LATEST))
     except Refused as error:
+        if not error.is_evm_halt:
+            raise
         raise Invalid(Reason.REVERTED, f"call {view.function}", error=error.message) from error

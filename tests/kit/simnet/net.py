@@ -148,7 +148,6 @@ class Simnet:
     open_tracer: Callable[[str], Tracer] = lambda _service: SILENT  # called when a service starts
     impatient: set[int] = field(default_factory=set)  # operators that give up on a competition's missing file early
     head: BlockNumber = field(default=BlockNumber(0))
-    snapshot_block: BlockNumber = field(default=BlockNumber(0))  # the head from which this run started
     own_brokers: dict[int, LateBroker] = field(default_factory=dict)  # by operator; all other services share `broker`
 
     def __post_init__(self) -> None:

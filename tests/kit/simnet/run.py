@@ -28,7 +28,6 @@ async def open_simnet(stage: Stage, *, crash: CrashPoint | None = None) -> Async
         net = Simnet(stage, node, Path(directory), CrashPlan(), LateBroker(now_ms=now_ms))
         net.broker.create_topics(plan_simnet_topics(net))
         await net.note_head()
-        net.snapshot_block = net.head
         add_services(net)
         async with _in_background(net, crash):
             yield net

@@ -91,7 +91,7 @@ class Causes:
         async with self._net.changing_chain:
             head = await self._net.reader.fetch_block_number()
             # Reverting to the snapshot would not restore its own blocks, and anvil forgets the states before it.
-            depth = min(fault.size, head - self._net.snapshot_block)
+            depth = min(fault.size, head - self._net.stage.snapshot_block)
             oldest_first = range(head - depth + 1, head + 1)
             blocks = [await rpc.call("eth_getBlockByNumber", hex(number), False) for number in oldest_first]
             names = [name for block in blocks for name in block["transactions"]]

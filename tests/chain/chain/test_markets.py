@@ -100,7 +100,7 @@ async def test_old_project_ends_in_the_old_market_and_new_one_starts_in_the_new(
     center = SendingContract(market.owner, record.get_contract(call.contract))
     await center.send(call.function, *call.arguments)
     await validate_deployment(rpc, record)
-    assert await check_markets(SimpleNamespace(reader=owner.reader)) == f"0, {NUMBER}"
+    assert (await check_markets(SimpleNamespace(reader=owner.reader))).endswith(f"(market 0, market {NUMBER})")
     with pytest.raises(Invalid, match=f"^unknown_market: the deployment file lacks market {NUMBER}$"):
         await check_markets(SimpleNamespace(reader=open_account(replace(market, record=first), ACCOUNTS[OWNER]).reader))
 

@@ -55,7 +55,7 @@ async def test_any_unlisted_market_is_found_with_one_call(market: TestMarket, an
     limits = Limits(credits_per_second=500, lag_seconds=0)
     async with serve_provider(anvil.url, limits) as provider, HttpRpc([provider.get_url("doctor")]) as rpc:
         setup = build_setup(market, rpc, tmp_path)
-        assert await check_markets(setup) == "0"
+        assert await check_markets(setup) == "none is missing from the deployment file (market 0)"
         assert provider.calls["doctor"].total() == 1
 
         record = await deploy_market(make_sender(market.rpc, DEV_KEYS[0]), market.rpc, market.record, 255)

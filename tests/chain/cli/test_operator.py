@@ -215,6 +215,8 @@ def test_doctor_reports_only_the_missing_services_of_a_sealed_operator(
         "evaluator": "evaluator_unreachable",
     }
     assert findings["sealed set"]["message"] == "version 1, slot 0"
+    assert all(f"brokers={NOWHERE}" in findings[name]["message"] for name in ("kafka", "topics"))
+    assert [name for name, one in findings.items() if one.get("skipped")] == ["services"]
 
     monkeypatch.delenv("ZARATHUSTRA_NETWORK")
     Path("deployment.json").write_text(dump_record(shell.network.record))

@@ -4,7 +4,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from zarathustra.cli.operator.checks import PRIVATE, check_private_peers, check_services
+from zarathustra.cli.operator.checks import PRIVATE, CheckSkipped, check_private_peers, check_services
 from zarathustra.cli.operator.service_metrics import fetch_metrics
 from zarathustra.core.errors import Retry
 from zarathustra.runtime.http import build_app, serve_http
@@ -48,7 +48,8 @@ async def test_private_peers_fail_the_check_only_if_the_gateway_reaches_no_quoru
     reached = runtime.metrics.gauge("connected_stake_ratio", "")
     async with serve_http(build_app(runtime.health, runtime.metrics), "127.0.0.1:0") as port:
         urls = [f"http://127.0.0.1:{port}"]
-        assert await check_private_peers(urls) == PRIVATE  # it has not read the list of peers yet
+        with pytest.raises(CheckSkipped, match=PRIVATE):  # it has not read the list of peers yet
+            await check_private_peers(urls)
 
         peer_up.labels(url="http://working").set(1)
         peer_up.labels(url="http://cut-off").set(0)
@@ -58,7 +59,8 @@ async def test_private_peers_fail_the_check_only_if_the_gateway_reaches_no_quoru
         reached.set(0.51)
         with pytest.raises(Retry, match=r"do not answer.*http://cut-off"):
             await check_private_peers(urls)
-    assert await check_private_peers(urls) == PRIVATE
+    with pytest.raises(CheckSkipped, match=PRIVATE):
+        await check_private_peers(urls)
 
 
 async def test_passing_check_names_the_services_that_it_asked() -> None:

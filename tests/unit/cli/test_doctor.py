@@ -1,8 +1,11 @@
-"""Tests that `operator doctor` reports the real reason why an engine is unavailable."""
+"""Tests that `operator doctor` reports the real reason why an engine is unavailable, and what it has not checked."""
+
+from types import SimpleNamespace
 
 import pytest
 
-from zarathustra.cli.operator.checks import validate_engines
+from zarathustra.cli.operator.checks import CHECKS, validate_engines
+from zarathustra.cli.operator.doctor import _format_finding, _run_check
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 
@@ -25,3 +28,10 @@ def test_missing_engine_is_reported_with_its_cause(offered: set[str], needed: st
     with pytest.raises(Invalid, match=f"uses: `{needed}` needs {cause}") as refused:
         validate_engines(offered, needed={"exact", needed})
     assert refused.value.reason is reason
+
+
+async def test_check_that_cannot_run_is_neither_ok_nor_a_failure() -> None:
+    (check,) = (one for one in CHECKS if one.name == "services")
+    finding = await _run_check(check, SimpleNamespace(service_urls=()))
+    assert _format_finding(finding) == "services      --  not checked, because SERVICE_URLS is not set"
+    assert finding.status == 0

@@ -11,7 +11,7 @@ from aiokafka.errors import IncompatibleBrokerVersion, TopicAlreadyExistsError, 
 from aiokafka.protocol.admin import CreateAclsRequest
 
 from zarathustra.bus.kafka.access import BusAccess
-from zarathustra.bus.kafka.connection import build_options, kafka_errors
+from zarathustra.bus.kafka.connection import CANNOT_CONNECT, build_options, kafka_errors
 from zarathustra.bus.kafka.grants import Grant
 from zarathustra.bus.kafka.topic_settings import (
     PACKING,
@@ -192,8 +192,9 @@ def _check_response(code: int, message: str | None, action: str, **details: str)
 async def _open_admin_client(access: BusAccess) -> AsyncIterator[Any]:
     admin = AIOKafkaAdminClient(**build_options(access))
     try:
-        with kafka_errors("administer topics"):
+        with kafka_errors(CANNOT_CONNECT, brokers=access.bootstrap_servers):
             await admin.start()
+        with kafka_errors("administer topics", brokers=access.bootstrap_servers):
             yield admin
     finally:
         await admin.close()

@@ -41,6 +41,7 @@ from zarathustra.core.reasons import Reason
 
 REQUEST_TIMEOUT_MS: Final = 10_000
 IDLE_MS: Final = 180_000  # Azure drops idle connections after 240 s, which would delay the next vote by 20 s
+CANNOT_CONNECT: Final = "cannot connect to Kafka"
 _ask_known_brokers = client.AIOKafkaClient._metadata_update
 _ask_for_coordinator = client.AIOKafkaClient.coordinator_lookup
 _send_to_coordinator = GroupCoordinator._send_req
@@ -197,10 +198,10 @@ async def _skip_partial_joins(self: Any, request: Any) -> Any:
     return await _send_to_coordinator(self, request)
 
 
-async def start_client(client: Any) -> None:
+async def start_client(client: Any, access: BusAccess) -> None:
     """Start a consumer or producer. If that fails, stop it, or its asyncio tasks would leak."""
     try:
-        with kafka_errors("connect"):
+        with kafka_errors(CANNOT_CONNECT, brokers=access.bootstrap_servers):
             await client.start()
     except BaseException:
         await client.stop()
@@ -222,8 +223,8 @@ async def stop_client(client: Any, timeout_s: float) -> None:
 
 
 @contextmanager
-def kafka_errors(action: str) -> Iterator[None]:
-    """Context manager that translates aiokafka's errors into Retry and Invalid."""
+def kafka_errors(action: str, **details: object) -> Iterator[None]:
+    """Context manager that translates aiokafka's errors into Retry and Invalid. An outage gets the `details`."""
     try:
         yield
     except (MessageSizeTooLargeError, RecordTooLargeError) as error:
@@ -231,11 +232,11 @@ def kafka_errors(action: str) -> Iterator[None]:
     except ProducerFenced as error:
         raise Retry(Reason.LEASE_LOST, action) from error
     except (CommitFailedError, IllegalStateError, KafkaTimeoutError, TimeoutError, OSError) as error:
-        raise Retry(Reason.BUS_UNREACHABLE, action, error=type(error).__name__) from error
+        raise Retry(Reason.BUS_UNREACHABLE, action, **details, error=type(error).__name__) from error
     except KafkaError as error:
         if not _is_temporary(error):
             raise
-        raise Retry(Reason.BUS_UNREACHABLE, action, error=type(error).__name__) from error
+        raise Retry(Reason.BUS_UNREACHABLE, action, **details, error=type(error).__name__) from error
 
 
 def _is_temporary(error: BaseException | None) -> bool:

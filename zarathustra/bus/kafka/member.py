@@ -65,7 +65,7 @@ class KafkaProducer:
             transactional_id=self._fence,
             max_request_size=MAX_REQUEST_BYTES,
         )
-        await start_client(producer)
+        await start_client(producer, self._access)
         self._producer = producer
         return self
 
@@ -163,7 +163,7 @@ class KafkaConsumer:
         consumer.subscribe(self._topics, listener=self._membership)
         self._consumer = consumer  # partitions can arrive before the start returns, and other tasks then use them
         try:
-            await start_client(consumer)
+            await start_client(consumer, self._access)
         except BaseException:
             self._membership.end()
             raise

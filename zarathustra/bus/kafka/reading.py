@@ -58,7 +58,7 @@ async def _connect(access: BusAccess, topic: str) -> AsyncIterator[tuple[Any, di
     skip_unreadable_batches()
     consumer = AIOKafkaConsumer(**build_options(access), auto_offset_reset="earliest")
     with kafka_errors("read topic"):
-        await start_client(consumer)
+        await start_client(consumer, access)
         try:
             consumer.assign(partitions)
             yield consumer, await consumer.end_offsets(partitions)

@@ -80,6 +80,10 @@ class BrokenPrerequisite(Invalid):
         self.cure = cure
 
 
+class CheckSkipped(Exception):  # noqa: N818 - it is no error
+    """A check cannot run with these settings, so it has neither passed nor failed. The message says why."""
+
+
 @contextmanager
 def _prerequisite(cure: str) -> Iterator[None]:
     try:
@@ -169,7 +173,8 @@ async def check_nodes(setup: Setup) -> str:
 async def check_markets(setup: Setup) -> str:
     if missing := await setup.reader.market.fetch_unlisted_markets():
         raise Invalid(Reason.UNKNOWN_MARKET, f"the deployment file lacks market {', '.join(map(str, missing))}")
-    return ", ".join(map(str, setup.reader.deployment.markets))
+    markets = ", ".join(f"market {number}" for number in setup.reader.deployment.markets)
+    return f"none is missing from the deployment file ({markets})"
 
 
 async def check_clock(setup: Setup) -> str:
@@ -286,7 +291,7 @@ async def check_gas(setup: Setup) -> str:
 
 async def check_services(setup: Setup) -> str:
     if not setup.service_urls:
-        return "not checked, because SERVICE_URLS is not set"
+        raise CheckSkipped("not checked, because SERVICE_URLS is not set")
     from zarathustra.cli.operator.service_metrics import fetch_metrics
 
     scrapes = zip(setup.service_urls, await asyncio.gather(*map(fetch_metrics, setup.service_urls)), strict=True)
@@ -329,7 +334,7 @@ async def check_gateway(setup: Setup) -> str:
         return "not used: this network has no Gateways contract, so its operators share one Kafka cluster"
     if url := await fetch_gateway_url(setup.reader, setup.operator_id):
         if setup.has_private_peers:
-            return f"{url}, {PRIVATE}"
+            raise CheckSkipped(f"{url}, {PRIVATE}")
         await probe_gateway(setup.reader, setup.operator_id, url)
         return url
     if setup.has_gateway:
@@ -366,7 +371,7 @@ async def check_private_peers(service_urls: Sequence[str]) -> str:
         if peers := metrics.peers:
             failing = [url for url, is_up in peers.items() if not is_up]
             return _report_peers(len(peers), failing, lacks_quorum=not metrics.reaches_quorum)
-    return PRIVATE
+    raise CheckSkipped(PRIVATE)
 
 
 def _report_peers(count: int, failing: Sequence[str], *, lacks_quorum: bool) -> str:

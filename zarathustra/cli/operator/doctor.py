@@ -10,7 +10,7 @@ import click
 from zarathustra.cli.context import FOLDER, echo_json, json_option, services_network_option, wrap
 from zarathustra.cli.errors import find_status
 from zarathustra.cli.help_layout import CitingCommand
-from zarathustra.cli.operator.checks import CHECKS, Check, Setup
+from zarathustra.cli.operator.checks import CHECKS, Check, CheckSkipped, Setup
 from zarathustra.core.errors import ZarathustraError
 from zarathustra.runtime.bus_settings import BusSettings
 from zarathustra.runtime.settings import load_settings, setting
@@ -34,11 +34,12 @@ class DoctorSettings(BusSettings):
 
 @dataclass(frozen=True)
 class Finding:
-    """The result of one health check. `error` is None if it passed."""
+    """The result of one health check. `error` is None if it passed or was skipped."""
 
     check: Check
     text: str
     error: ZarathustraError | None = None
+    is_skipped: bool = False
 
     @property
     def status(self) -> int:
@@ -98,19 +99,24 @@ def doctor(network: NetworkFile, folder: Path, evaluator: str, skip: tuple[str, 
 async def _run_check(check: Check, setup: Setup) -> Finding:
     try:
         return Finding(check, await check.run(setup))
+    except CheckSkipped as why:
+        return Finding(check, str(why), is_skipped=True)
     except ZarathustraError as error:
         return Finding(check, str(error), error)
 
 
 def _format_finding(finding: Finding) -> str:
     if finding.error is None:
-        return f"{finding.check.name:<14}ok  {finding.text}"
+        mark = "--" if finding.is_skipped else "ok"
+        return f"{finding.check.name:<14}{mark}  {finding.text}"
     problem = wrap(f"{finding.text}. {finding.check.advise(finding.error)}", indent=14)
     return f"{finding.check.name:<14}{link_pages(problem)}"  # after wrapping, which would break a long address
 
 
 def _to_document(finding: Finding) -> dict[str, object]:
     document = {"check": finding.check.name, "ok": finding.error is None, "message": finding.text}
+    if finding.is_skipped:
+        return {**document, "skipped": True}
     if finding.error is None:
         return document
     return {**document, "reason": finding.error.reason.code, "cure": link_pages(finding.check.advise(finding.error))}

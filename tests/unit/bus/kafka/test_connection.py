@@ -73,7 +73,7 @@ async def test_start_rejected_by_the_broker_stops_the_client_and_raises() -> Non
         steps.append("stop")
 
     with pytest.raises(Retry, match="bus_unreachable"):
-        await start_client(Client(stop, start))
+        await start_client(Client(stop, start), BusAccess("broker:9092"))
     assert steps == ["start", "stop"]
 
 

@@ -60,6 +60,8 @@ print_receiver() {
     text='{{ with or .CommonAnnotations.runbook_url .CommonAnnotations.runbook }}Runbook: {{ . }}{{ end }}'
     text=$text'{{ range .Alerts }}{{ "\n" }}{{ if eq .Status "resolved" }}resolved{{ else }}{{ .Labels.severity }}'
     text=$text'{{ end }}: {{ reReplaceAll "[<>]" "" .Annotations.summary }}{{ end }}'
+    # Discord refuses a message whose title links to a host without a dot, as Alertmanager's default link does.
+    link='{{ with .CommonAnnotations.runbook_url }}{{ if match "^https?://[^/]+[.]" . }}{{ . }}{{ end }}{{ end }}'
 
     case $url in
         "")
@@ -69,7 +71,7 @@ print_receiver() {
             echo "Alerts are sent in Slack's format." >&2
             echo "    slack_configs:"
             printf "      - {send_resolved: true, api_url: '%s', title: '%s', text: '%s'," "$url" "$title" "$text"
-            printf " fallback: '%s', title_link: '{{ .CommonAnnotations.runbook_url }}'}\n" "$title"
+            printf " fallback: '%s', title_link: '%s'}\n" "$title" "$link"
             ;;
         */api/webhooks/[0-9]*/* | */api/v[0-9]*/webhooks/[0-9]*/*)
             echo "Alerts are sent in Discord's format." >&2

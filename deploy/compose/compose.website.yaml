@@ -44,6 +44,7 @@ x-chain: &chain
 services:
   proxy:
     image: caddy:2.11.2
+    dns_search: . # otherwise an absent service can resolve to another machine in the host's search domain
     read_only: true
     cap_drop: [ALL]
     cap_add: [NET_BIND_SERVICE]
@@ -120,6 +121,9 @@ services:
       KAFKA_TRANSACTION_STATE_LOG_REPLICATION_FACTOR: "1"
       KAFKA_TRANSACTION_STATE_LOG_MIN_ISR: "1"
       KAFKA_AUTO_CREATE_TOPICS_ENABLE: "false"
+      # Log only to the console. The image's Log4j configuration writes hourly files that nothing deletes.
+      KAFKA_LOG4J_OPTS: -Dlog4j2.level=INFO
+      KAFKA_GC_LOG_OPTS: -Xlog:gc=off
       # These lower the CPU time of an idle broker.
       KAFKA_JVM_PERFORMANCE_OPTS: -XX:+UseSerialGC -XX:TieredStopAtLevel=1
       KAFKA_METADATA_MAX_IDLE_INTERVAL_MS: "0" # otherwise it writes an empty record twice a second
@@ -163,6 +167,7 @@ services:
   prometheus: # evaluates the alerts, if you add `monitoring` to COMPOSE_PROFILES in .env
     profiles: [monitoring]
     image: prom/prometheus:v3.9.1
+    dns_search: . # otherwise an absent service can resolve to another machine in the host's search domain
     restart: unless-stopped
     logging: *logs
     environment: {RUNBOOKS_URL: "${RUNBOOKS_URL:-https://${DOMAIN}/docs/guides/runbooks.html}"}

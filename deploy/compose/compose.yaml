@@ -81,6 +81,9 @@ x-kafka-settings: &kafka-settings # one broker without logins; each also needs K
   KAFKA_TRANSACTION_STATE_LOG_REPLICATION_FACTOR: "1" # leases need it: without one, nobody votes or posts
   KAFKA_TRANSACTION_STATE_LOG_MIN_ISR: "1"
   KAFKA_AUTO_CREATE_TOPICS_ENABLE: "false"
+  # Log only to the console. The image's Log4j configuration writes hourly files that nothing deletes.
+  KAFKA_LOG4J_OPTS: -Dlog4j2.level=INFO
+  KAFKA_GC_LOG_OPTS: -Xlog:gc=off
   # These lower the CPU time of an idle broker.
   KAFKA_JVM_PERFORMANCE_OPTS: -XX:+UseSerialGC -XX:TieredStopAtLevel=1
   KAFKA_METADATA_MAX_IDLE_INTERVAL_MS: "0" # otherwise it writes an empty record twice a second
@@ -245,6 +248,9 @@ services:
     restart: unless-stopped
     logging: *logs
     command: [daemon, --migrate=true, --offline] # it joins no network
+    environment:
+      IPFS_PROFILE: autoconf-off # otherwise it fetches its settings from the internet, even with --offline
+      IPFS_TELEMETRY: "off"
     ports: ["127.0.0.1:5001:5001"]
     volumes: ["ipfs:/data/ipfs"]
   store-2: {<<: *store, profiles: [demo], volumes: ["store-2:/var/lib/zarathustra"]}
@@ -432,6 +438,7 @@ services:
   proxy: # obtains and renews its certificate by itself
     profiles: [tls]
     image: caddy:2.11.2
+    dns_search: . # otherwise an absent service can resolve to another machine in the host's search domain
     read_only: true
     cap_drop: [ALL]
     cap_add: [NET_BIND_SERVICE]
@@ -476,6 +483,7 @@ services:
   prometheus:
     profiles: [monitoring]
     image: prom/prometheus:v3.9.1
+    dns_search: . # otherwise an absent service can resolve to another machine in the host's search domain
     restart: unless-stopped
     logging: *logs
     environment: {RUNBOOKS_URL: "${RUNBOOKS_URL:-}"}
@@ -513,9 +521,14 @@ services:
   grafana:
     profiles: [monitoring]
     image: grafana/grafana:12.3.1
+    dns_search: . # otherwise an absent service can resolve to another machine in the host's search domain
     restart: unless-stopped
     logging: *logs
-    environment: {GF_AUTH_ANONYMOUS_ENABLED: "true", GF_AUTH_ANONYMOUS_ORG_ROLE: Viewer}
+    environment: # read-only and without logins, because the image's administrator has the password `admin`
+      GF_AUTH_ANONYMOUS_ENABLED: "true"
+      GF_AUTH_ANONYMOUS_ORG_ROLE: Viewer
+      GF_AUTH_DISABLE_LOGIN_FORM: "true"
+      GF_AUTH_BASIC_ENABLED: "false" # the API's login
     ports: ["${GRAFANA_PORT:-127.0.0.1:3000}:3000"]
     volumes:
       - ./grafana:/etc/grafana/provisioning:ro,z

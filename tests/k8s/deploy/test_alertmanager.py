@@ -1,15 +1,19 @@
 """Tests with real Alertmanager that Compose's script delivers alerts to each kind of webhook, and hides its URL."""
 
+import re
 import subprocess
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
 
 import aiohttp
 import pytest
+import yaml
 
 from tests.kit.alertmanager import SCRIPT, needs_alertmanager, run_alertmanager, serve_webhook
+from tests.kit.paths import ROOT
 from tests.kit.waiting import until
 
+GUIDE = ROOT / "docs" / "guides" / "operator.md"
 TOKEN = "n0t-a-real_t0ken"
 LINK = "https://ml.example.org/docs/guides/runbooks.html#servicedown"
 ANNOTATIONS = {"summary": "validator is down", "runbook": "docs/guides/runbooks.md#servicedown", "runbook_url": LINK}
@@ -74,6 +78,36 @@ async def test_message_names_the_runbook_if_it_has_no_link_and_mentions_nobody(s
     firing, _ = await fire_and_resolve(tmp_path, script, SLACK, runbook_url="", summary="<!channel> is down")
 
     assert firing["attachments"][0]["text"] == f"Runbook: {ANNOTATIONS['runbook']}\ncritical: !channel is down"
+
+
+def write_guides_script(directory: Path) -> Path:
+    """Write a script that starts Alertmanager with the templates of the guide's AlertmanagerConfig for Slack."""
+    (snippet,) = re.findall(r"```yaml\n( +slackConfigs:.*?)```", GUIDE.read_text(), re.DOTALL)
+    (slack,) = yaml.safe_load(snippet)["slackConfigs"]
+    receiver = {"api_url_file": str(directory / "url"), "title_link": slack["titleLink"], "text": slack["text"]}
+    configuration = {
+        "route": {"receiver": "operator"},
+        "receivers": [{"name": "operator", "slack_configs": [receiver]}],
+    }
+    (directory / "guide.yaml").write_text(yaml.safe_dump(configuration))
+    (script := directory / "guide.sh").write_text(
+        f'printf %s "$ALERT_WEBHOOK_URL" > {directory}/url\n'
+        f'exec alertmanager --config.file={directory}/guide.yaml --cluster.listen-address= "$@"\n'
+    )
+    return script
+
+
+@pytest.mark.parametrize("is_helm", [False, True], ids=["compose", "helm"])
+@pytest.mark.parametrize(("link", "title_link"), [(LINK, LINK), ("https://ml/docs/runbooks.html", None), ("", None)])
+async def test_title_links_only_to_a_host_that_discord_accepts(is_helm, link, title_link, tmp_path):
+    script = write_guides_script(tmp_path) if is_helm else SCRIPT
+    async with serve_webhook() as webhook, run_alertmanager(tmp_path, webhook.origin + SLACK, script) as address:
+        await post_alert(address, runbook_url=link, summary="<!channel> is down")
+        await until(lambda: webhook.messages)
+
+    (shown,) = webhook.messages[0]["attachments"]
+    assert shown.get("title_link") == title_link
+    assert shown["text"].endswith("!channel is down")
 
 
 @pytest.mark.parametrize("path", [SLACK, DISCORD, f"/hook?token={TOKEN}"])

@@ -439,11 +439,15 @@ def test_chart_version_matches_the_project_version() -> None:
 
 
 @pytest.mark.parametrize(
-    ("service", "has_signer", "warns"),
-    [("validator", False, True), ("validator", True, False), ("performer", False, False)],
+    ("service", "has_signer", "stands_by"),
+    [("validator", False, True), ("validator", True, False), ("indexer", False, True), ("performer", False, False)],
 )
-def test_notes_warn_of_autoscaled_validators_without_a_signer(service: str, has_signer: bool, warns: bool) -> None:
+def test_service_whose_replicas_only_stand_by_is_not_autoscaled(
+    service: str, has_signer: bool, stands_by: bool
+) -> None:
     files = (OPERATOR, CHART / "ci" / "signer.yaml") if has_signer else (OPERATOR,)
     scaled = f'--set-json=services.{service}.autoscaling={{"by": "cpu", "target": 80, "max": 4}}'
-    printed = run_helm("install", "net", CHART, "--dry-run=client", scaled, *(f"--values={file}" for file in files))
-    assert ("only stand by" in printed.partition("\nNOTES:")[2]) == warns
+    options = (f"--set=services.{service}.enabled=true", *(f"--values={file}" for file in files))
+    manifests, _, notes = run_helm("install", "net", CHART, "--dry-run=client", scaled, *options).partition("\nNOTES:")
+    assert ("only stand by" in notes) == stands_by
+    assert ("kind: HorizontalPodAutoscaler" in manifests) != stands_by

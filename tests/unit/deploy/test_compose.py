@@ -11,6 +11,7 @@ from typing import Any
 import pytest
 import yaml
 
+from devnet.parts import geth
 from devnet.parts.kafka import JVM_OPTIONS, SERVER_PROPERTIES
 from tests.kit.paths import ROOT
 from tools.pages.settings import SERVICES
@@ -125,6 +126,11 @@ def test_default_image_tag_is_the_version(file: str) -> None:
     assert set(re.findall(r"(?:zarathustra(?:-evaluator)?:|VERSION=)(\d[\w.]*)", (ROOT / file).read_text())) == {
         VERSION
     }
+
+
+def test_image_has_the_geth_release_that_the_tests_build() -> None:
+    """That build downloads the release, and geth publishes an image for each release under the same tag."""
+    assert f"/ethereum/client-go:v{geth.VERSION} " in (ROOT / "deploy/docker/Dockerfile").read_text()
 
 
 def test_root_compose_file_runs_the_demo_profile_as_a_separate_project() -> None:
@@ -247,6 +253,34 @@ def test_prometheus_alerts_our_alertmanager_and_one_that_was_added_under_an_earl
     (alerting,) = yaml.safe_load((COMPOSE / "prometheus.yaml").read_text())["alerting"]["alertmanagers"]
     assert alerting["dns_sd_configs"][0]["names"] == ["alert-sender", "alertmanager"]
     assert "alertmanager" not in CONTAINERS | WEBSITE  # Compose would merge the two services
+
+
+@pytest.mark.parametrize("containers", [CONTAINERS, WEBSITE])
+def test_monitoring_and_the_proxy_never_look_for_a_service_in_the_hosts_search_domains(
+    containers: dict[str, Any],
+) -> None:
+    assert {containers[name].get("dns_search") for name in {"prometheus", "grafana", "proxy"} & set(containers)} == {
+        "."
+    }
+
+
+def test_all_brokers_log_only_to_the_console() -> None:
+    settings = {"KAFKA_LOG4J_OPTS": "-Dlog4j2.level=INFO", "KAFKA_GC_LOG_OPTS": "-Xlog:gc=off"}
+    chart = (ROOT / "deploy/k8s/charts/zarathustra/templates/kafka.yaml").read_text()
+    for broker in (WEBSITE["broker"], *(CONTAINERS[name] for name in BROKERS)):
+        assert settings.items() <= broker["environment"].items()
+    assert all(f'{{name: {name}, value: "{value}"}}' in chart for name, value in settings.items())
+
+
+def test_demos_kubo_contacts_no_public_host() -> None:
+    assert "--offline" in CONTAINERS["ipfs"]["command"]
+    assert CONTAINERS["ipfs"]["environment"] == {"IPFS_PROFILE": "autoconf-off", "IPFS_TELEMETRY": "off"}
+
+
+def test_grafana_accepts_its_default_password_neither_in_the_form_nor_in_the_api() -> None:
+    settings = CONTAINERS["grafana"]["environment"]
+    assert (settings["GF_AUTH_DISABLE_LOGIN_FORM"], settings["GF_AUTH_BASIC_ENABLED"]) == ("true", "false")
+    assert settings["GF_AUTH_ANONYMOUS_ORG_ROLE"] == "Viewer"
 
 
 def test_prometheus_scrapes_every_service() -> None:

@@ -68,7 +68,7 @@ serviceDefaults:
   # {by: lag, target: 20, max: 4} makes one for the backlog per pod: a performer's open tasks, or the unprocessed records
   # of a validator, aggregator or notifier. {by: queue, target: 16, max: 4} counts the evaluator's waiting rounds.
   # Both need monitoring/prometheus-adapter.yaml, or `prometheus: http://…`, which makes a ScaledObject for KEDA.
-  # Performers share their work. Validators do with a signer; without one, one of them votes and the others stand by.
+  # It is ignored for the indexer, and for a validator without a signer: one replica works, and the others stand by.
   autoscaling: {}
   egress: true # false blocks all outgoing connections
   resources: {requests: {cpu: 100m, memory: 192Mi}, limits: {memory: 512Mi}}

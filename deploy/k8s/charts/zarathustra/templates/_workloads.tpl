@@ -73,6 +73,12 @@ From values to workloads:
         {{- include "zarathustra.awaitMarket" (dict "root" $root "settings" $settings) -}}
       {{- end -}}
       {{- $workload := dict "name" $name "service" $service "operator" $operator "spec" $spec "settings" $settings -}}
+      {{- /* Only the replica that holds the lease works, so an autoscaler would add pods without lowering the load. */ -}}
+      {{- $hasLease := or (eq $service "indexer") (and (eq $service "validator") (not $settings.SIGNER_URLS)) -}}
+      {{- if and $hasLease $spec.autoscaling -}}
+        {{- $_ := set $workload "spec" (set (deepCopy $spec) "autoscaling" dict) -}}
+        {{- $_ := set $workload "ignoresAutoscaling" true -}}
+      {{- end -}}
       {{- $list = append $list $workload -}}
     {{- end -}}
   {{- end -}}

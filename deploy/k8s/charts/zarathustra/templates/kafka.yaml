@@ -87,6 +87,9 @@ containers:
           --override listeners=PLAINTEXT://0.0.0.0:9092,CONTROLLER://127.0.0.1:9093,HOST://127.0.0.1:9094
     env:
       - {name: LOG_DIR, value: /tmp}
+      # Log only to the console. The image's Log4j configuration writes hourly files that nothing deletes.
+      - {name: KAFKA_LOG4J_OPTS, value: "-Dlog4j2.level=INFO"}
+      - {name: KAFKA_GC_LOG_OPTS, value: "-Xlog:gc=off"}
       - {name: KAFKA_HEAP_OPTS, value: "-Xms128m -Xmx512m"}
       - {name: KAFKA_JVM_PERFORMANCE_OPTS, value: "-XX:+UseSerialGC -XX:TieredStopAtLevel=1"} # less CPU time when idle
     ports: [{name: kafka, containerPort: 9092}]

@@ -1,7 +1,7 @@
 """The attacker of `benchmarks.competitions.luck`, which registers variations of a model and claims with the best.
 
 It shares no code with the product's estimate of luck. Outputs are a number, the second class's logit, or the logits of
-more classes.
+more classes. With several targets, there is a number or a logit for each.
 """
 
 from dataclasses import dataclass
@@ -43,7 +43,7 @@ def flood(rows: HiddenRows, outputs: Array) -> list[int]:
     The noise moves each row by itself, or all rows of a day together.
     """
     unit = _find_unit(rows, outputs)
-    priority = rows.sizes if rows.scorer.metric.is_regression else outputs.max(axis=1, keepdims=True)
+    priority = (rows.sizes if rows.scorer.metric.is_regression else outputs).max(axis=1, keepdims=True)
     moves = [step * unit * (priority >= np.quantile(priority, 1 - top)) for top in TOP_SHARES for step in STEPS]
     signs = _draw_signs(len(outputs))
     scores = _add_noise(rows, outputs, moves, signs)
@@ -62,7 +62,9 @@ def nudge(rows: HiddenRows, outputs: Array) -> list[int]:
 
 
 def _find_unit(rows: HiddenRows, outputs: Array) -> Array:
-    """Return a large change to each row. Of several logits, only the largest one changes."""
+    """Return a large change to each row. Of several classes' logits, only the largest one changes."""
+    if outputs.shape == rows.targets.shape:
+        return rows.sizes
     return np.asarray(rows.sizes * (outputs == outputs.max(axis=1, keepdims=True)))
 
 
@@ -97,9 +99,15 @@ def _draw_signs(rows: int) -> Array:
 def _compute_effects(rows: HiddenRows, outputs: Array, move: Array) -> Array:
     """Return how much better it is to move each row up than down, up to a common factor."""
     if rows.scorer.metric.loss is not None:
-        return rows.scorer.measure(outputs - move, rows.targets) - rows.scorer.measure(outputs + move, rows.targets)
+        down, up = (rows.scorer.measure(outputs + sign * move, rows.targets) for sign in (-1, 1))
+        return (down - up).sum(axis=1, keepdims=True)
+    return np.sum(list(map(_count_passed_rows, outputs.T, move.T, rows.targets.T)), axis=0)[:, None]
+
+
+def _count_passed_rows(outputs: Array, move: Array, targets: Array) -> Array:
+    """Return the rows of the other class that each row passes, as a share of all pairs. That changes the AUC."""
     negatives, positives = (
         np.searchsorted(others, outputs + move) - np.searchsorted(others, outputs - move)
-        for others in (np.sort(outputs[rows.targets == label]) for label in (0, 1))
+        for others in (np.sort(outputs[targets == label]) for label in (0, 1))
     )
-    return np.where(rows.targets == 1, negatives, -positives)  # the rows of the other class that a row passes
+    return np.asarray(np.where(targets == 1, negatives, -positives) / targets.sum() / (1 - targets).sum())

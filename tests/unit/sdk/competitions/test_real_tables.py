@@ -40,7 +40,7 @@ TABLES = {  # the package and the target
 LEAKS = {"Wage": ["logwage"], "Smarket": ["Today"]}  # the target's logarithm, and the return whose sign it is
 TRUE_WARNINGS = {
     "Smarket": "The baseline is not clearly better",  # earlier returns do not predict the market
-    "CreditCard": "The margin against luck is over half",  # only card holders have expenses, so few errors are left
+    "CreditCard": "Nobody is likely to win",  # only card holders have expenses, so few errors are left
 }
 MAX_ROWS = 6_000
 

@@ -105,6 +105,12 @@ def estimate_luck(
 
     Raises Invalid if the baseline cannot be scored on the test set.
     """
+    sample = sample_test_set(spec, baseline, test_set, base=base)
+    return compute_luck(replace(sample, rarity=rarity, is_by_time=is_by_time))
+
+
+def sample_test_set(spec: ProjectSpec, baseline: bytes, test_set: bytes, *, base: bytes = b"") -> Sample:
+    """Run the baseline on the test set, or on a random part of a large one."""
     loaded = spec.load_evaluator(test_set, BLOCKS)
     if loaded.data is None:
         raise ValueError("only a competition has a test set")
@@ -119,8 +125,7 @@ def estimate_luck(
     (outputs,) = build_graph(model, tensors).run({given.id: inputs}).values()
     features = inputs[:, :MAX_FEATURES] if inputs.ndim == 2 and not given.is_integer else outputs[:, :0]
     weights, groups = loaded.compute_weights(columns), columns.get(GROUP)
-    share = chosen.mean()
-    return compute_luck(Sample(scorer, features, outputs, targets[chosen], weights, groups, share, rarity, is_by_time))
+    return Sample(scorer, features, outputs, targets[chosen], weights, groups, share=chosen.mean())
 
 
 def compute_luck(sample: Sample) -> Luck:

@@ -9,6 +9,8 @@ from typing import Final
 from zarathustra.core.competition import MAX_MARGIN
 from zarathustra.core.promotion import jackknife_lower_bound, mean_score
 from zarathustra.core.types import Micro
+from zarathustra.drafting.baselines.validation import BOOSTED, CONSTANT, OWN, UNTUNED, Validation
+from zarathustra.drafting.findings import LargeMargin
 from zarathustra.drafting.options import Options
 from zarathustra.drafting.parts import Parts
 from zarathustra.files.arrays import decode_arrays
@@ -23,12 +25,18 @@ from zarathustra.sdk.competitions.creating.flooding import (
     compute_rarity,
     compute_text_luck,
     estimate_luck,
+    round_gain_up,
 )
+from zarathustra.sdk.projects.prize_and_bond import compute_loss
 from zarathustra.starter_kit.prize import ANY_GAIN
 
 MODULE_SHARE: Final = 0.01  # of the baseline's loss; a larger margin beside a proof would stop honest entrants too
 MARGINS_PER_FULL_GAIN: Final = 3  # at least, if nothing is guaranteed
 COPYING_INVITEES: Final = 5  # are assumed to enter variations of the baseline
+# The gain that an entry can realistically have. All but the first are shares of the baseline's loss.
+SHARE_OF_LEAD: Final = 0.5  # of what the best model gains over a constant
+MIN_REALISTIC, MAX_REALISTIC = 0.04, 0.25
+REALISTIC_WITHOUT_TREES: Final = 0.5
 # Two good models err on mostly the same rows, so their difference has about this share of one score's standard error.
 PAIRED_ERROR: Final = 0.6
 UNPROVEN: Final = (
@@ -73,6 +81,47 @@ def widen_full_gain(share: float, margin: Micro, baseline_loss: int) -> float:
         return share
     percent = ceil(100 * MARGINS_PER_FULL_GAIN * margin / max(1, baseline_loss))
     return max(share, min(percent, 100) / 100)
+
+
+def estimate_realistic_gain(validation: Validation, measure: Measure) -> Micro:
+    """Return a generous limit for an honest entry's gain, rounded up to two digits.
+
+    Boosted trees find most of what a table's inputs say, so an entry adds only a part of their lead over a constant.
+    Nothing of the kind is known about other data, where a pretrained network can be far better than our models.
+    """
+    losses = {name: compute_loss(measure, mean_score(run)) for name, run in validation.runs.items()}
+    baseline = losses[validation.baseline]
+    if CONSTANT not in losses or not losses.keys() & {BOOSTED, UNTUNED}:
+        return round_gain_up(REALISTIC_WITHOUT_TREES * baseline / ONE)
+    best = min(loss for name, loss in losses.items() if name != OWN)  # the host's model may know the validation rows
+    known_gain = max(0, baseline - best)  # by which a reference model beats the baseline
+    from_lead = SHARE_OF_LEAD * (losses[CONSTANT] - min(best, baseline))
+    further_gain = min(max(from_lead, MIN_REALISTIC * best), MAX_REALISTIC * best)
+    return round_gain_up((known_gain + further_gain) / ONE)
+
+
+def object_to_large_margin(luck: Luck, validation: Validation, measure: Measure, options: Options) -> list[str]:
+    """Return a flaw if no realistic gain reaches the margin, so that entrants would work for nothing."""
+    limit = estimate_realistic_gain(validation, measure)
+    if luck.margin <= limit:
+        return []
+    text = (
+        f"Nobody is likely to win: the margin against luck is {measure.format_gain(luck.margin)} in {measure.name}, "
+        f"and a realistic gain is at most {measure.format_gain(limit)}. "
+    )
+    cures = ["hide more rows"]
+    if round_gain_up(luck.calibration) > limit:  # neither more rows nor fewer entries remove this part
+        text += "Merely shifting or scaling the baseline's predictions gains more than that on the hidden rows. "
+        cures = ["pass a `model` (--model) that predicts their level"]
+        if options.time:
+            cures.append("predict a change from the last known value, or train on a period that is more like theirs")
+    else:
+        cures += (
+            ["score by `metric='log-loss'` (--metric log-loss)"] if get_metric(measure.metric).uses_top_class else []
+        )
+        cures += [] if options.is_invited else ["pass `invited=True` (--invited)"]
+    stated = f"set `margin` in terms.toml to {limit / ONE:f} or less, with which a variation of the baseline can win"
+    return [LargeMargin(f"{text}To lower the margin, {', or '.join(cures)}. Otherwise, {stated}.", limit)]
 
 
 def predict_margin(luck: Luck, metric: Metric, *, growth: float) -> Micro:

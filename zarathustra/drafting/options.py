@@ -74,6 +74,8 @@ class Options:
     With `is_invited`, entrants need a join code, and `entries` of their models count. Without a `prize`, that is a
     class, which pays nothing. `secrets` are random by default. `gas` is the network's gas price, if known.
 
+    `earlier_tables` are other competitions' split tables. A corrected version of one keeps its random split.
+
     `has_module` means that entries are weights for the owner's torch module. With `is_proven`, the `prize` is paid for
     the proven gain.
     """
@@ -111,6 +113,7 @@ class Options:
     is_invited: bool = False
     entries: int = 1
     secrets: Secrets | None = None
+    earlier_tables: Sequence[Path] = ()
     progress: Progress = report_step
     gas: GasQuote | None = None
     has_module: bool = False

@@ -277,9 +277,11 @@ async def test_corrected_table_is_published_only_with_the_split_that_keeps_its_r
     await host.init("--invited")
     await publish("credit")
     await host.contest.market.certify(Verdict())
-    for source, name in (("credit.csv", "resplit"), ("credit.split.csv", "corrected")):
-        pd.read_csv(folder / source)[1:].to_csv(folder / "edited.csv", index=False)
-        await host.init("--invited", "--data", "edited.csv", folder=name)
+    pd.read_csv(folder / "credit.csv")[1:].to_csv(folder / "edited.csv", index=False)
+    saved = (folder / "credit.split.csv").rename(folder / "unseen.csv")
+    await host.init("--invited", "--data", "edited.csv", folder="resplit")
+    pd.read_csv(saved.rename(folder / "credit.split.csv"))[1:].to_csv(folder / "edited.csv", index=False)
+    await host.init("--invited", "--data", "edited.csv", folder="corrected")
     assert "project 1's test set, which its release will publish" in await publish("corrected", status=1)
 
     await host.run("close", "1")

@@ -58,6 +58,27 @@ def test_corrected_table_keeps_its_split(tmp_path, kind, by):
     assert list(tmp_path.glob("*.split.*")) == [saved]
 
 
+def test_corrected_original_keeps_the_split_of_a_competition_beside_it(tmp_path):
+    def init(name, table, **changes):
+        draft = init_competition(tmp_path / name, table, replace(MODELS, **changes))
+        return draft, pd.read_csv(tmp_path / f"{name}.split.csv").set_index("area")[SPLIT_COLUMN]
+
+    table = make_rents(1_200).dropna()
+    (tmp_path / "other.split.csv").write_text("a,b\n1,2\n")
+    first, sides = init("first", table)
+    assert "earlier split" not in first.notes
+
+    corrected = table[5:].assign(rent=table.rent + 1).sort_values("rent")
+    corrected.iloc[0, 0] = -1  # a changed input
+    second, new_sides = init("second", corrected)
+    assert new_sides.pop(-1) == "train"
+    assert new_sides.equals(sides[new_sides.index])
+    assert "first.split.csv" in second.notes["earlier split"]
+
+    larger, _ = init("larger", table[9:], holdout=0.5)
+    assert larger.measure.test_rows == pytest.approx(595, abs=2)
+
+
 @pytest.mark.parametrize("kind", [MODELS, PREDICTIONS], ids=["models", "predictions"])
 def test_unmarked_rows_are_for_training_and_unusable_marks_are_refused(kind):
     def build(mark, count, **by):

@@ -123,6 +123,12 @@ def locate_split_table(folder: Path, suffix: str) -> Path:
     return test_set.with_name(f"{test_set.name.removesuffix(TEST_SET)}.split{suffix}")
 
 
+def list_split_tables(folder: Path) -> list[Path]:
+    """Return the split tables of all competitions beside a project's folder, the oldest first."""
+    tables = (path for path in locate_test_set(folder).parent.glob("?*.split.*") if path.is_file())
+    return sorted(tables, key=lambda path: (path.stat().st_mtime_ns, path))
+
+
 def _read_evaluator(folder: Path) -> bytes:
     declared, code = folder / EVALUATOR, folder / PYTHON_EVALUATOR
     if declared.exists() and code.exists():

@@ -9,8 +9,10 @@ import pytest
 from tests.kit.media import build_reviews
 from tests.kit.prediction_files import DEADLINE, make_solution, write_data
 from zarathustra.core.errors import Invalid
+from zarathustra.drafting.baselines.extreme_targets import find_extreme_values
 from zarathustra.drafting.findings import WeakBaseline
 from zarathustra.drafting.options import Options
+from zarathustra.drafting.split_column import SPLIT_COLUMN
 from zarathustra.sdk.competitions.creating.creation import build_competition, init_competition
 from zarathustra.sdk.evaluation.holdout import score_test_set
 from zarathustra.sdk.projects.creation_warnings import load_creation_warnings
@@ -63,6 +65,30 @@ def test_linear_baseline_for_many_classes_must_be_chosen_for_a_prize(options, is
     table = pd.DataFrame({"x": X, "y": np.argsort(np.argsort(Y)) * 21 // 800})
     draft = build_competition(table, Options(deadline=DEADLINE, holdout=0.65, target="y", has_classes=True, **options))
     assert any(isinstance(warning, WeakBaseline) for warning in draft.warnings) == is_weak
+
+
+@pytest.mark.parametrize("is_predictions", [False, True])
+async def test_one_mistyped_training_label_does_not_weaken_the_baseline(is_predictions):
+    table = pd.DataFrame({"x": X, "z": Z, "y": Y, SPLIT_COLUMN: ["train"] * 300 + ["test"] * 500})
+    options = Options(deadline=DEADLINE, target="y", is_predictions=is_predictions)
+    clean, mistyped = (build_competition(one, options) for one in (table, table.assign(y=np.append(190, Y[1:]))))
+    errors = []
+    for draft in (clean, mistyped):
+        (scores,) = await score_test_set(draft.artefacts, draft.test_set)
+        errors.append(draft.measure.to_value(scores.champion_score))
+
+    assert errors[1] == pytest.approx(errors[0], rel=0.01)
+    assert "extreme targets" not in clean.notes
+    assert is_predictions or mistyped.notes["extreme targets"].endswith("typos: 190")
+
+
+@pytest.mark.parametrize(
+    ("values", "count"),
+    [([*Y, -50, 60], 2), ([*Y, 5], 0), ([*Y, *[50] * 4], 0), ([*np.zeros(500), 1], 0), ([*Y, *range(5, 60, 5)], 0)],
+    ids=["two typos", "near", "a cluster", "a rare event", "a heavy tail"],
+)
+def test_only_a_few_isolated_targets_are_extreme(values, count):
+    assert find_extreme_values(np.array(values)).sum() == count
 
 
 async def test_weak_baseline_is_refused_until_its_file_is_replaced(tmp_path):

@@ -11,6 +11,7 @@ from zarathustra.datasets.features import take_rows
 from zarathustra.datasets.sources import Table
 from zarathustra.datasets.tables.columns import CONVERTED_TO_UTC
 from zarathustra.datasets.tokens import is_text_file
+from zarathustra.drafting.baselines.extreme_targets import leave_out_extreme_targets
 from zarathustra.drafting.baselines.problem import Problem
 from zarathustra.drafting.baselines.validation import Validation, require_useful_own_model, warn_about_useless_baseline
 from zarathustra.drafting.findings import BaselineWarning, WeakBaseline, refuse_unless_class
@@ -48,7 +49,7 @@ from zarathustra.sdk.competitions.creating.prediction_baseline import predict_te
 from zarathustra.sdk.competitions.creating.split_table import keep_title, save_split
 from zarathustra.sdk.competitions.sealing import load_secrets
 from zarathustra.sdk.evaluation.label_check import check_labels
-from zarathustra.sdk.projects.folder import require_empty
+from zarathustra.sdk.projects.folder import list_split_tables, require_empty
 from zarathustra.sdk.templates.descriptions import build_default_title, describe_inputs, describe_project
 
 __all__ = ["Draft", "Encoded", "Options", "build_competition", "init_competition", "write_draft"]
@@ -73,7 +74,8 @@ def init_competition(folder: Path, data: Path | Any, options: Options) -> Draft:
     require_empty(folder)  # before a large file is read
     if hasattr(type(data), "lazy"):  # each run of a Polars query can order the rows differently
         data = cast(Any, data).lazy().collect()
-    draft = build_competition(data, replace(options, secrets=load_secrets(folder)))
+    earlier_tables = list_split_tables(folder)
+    draft = build_competition(data, replace(options, secrets=load_secrets(folder), earlier_tables=earlier_tables))
     draft = save_split(folder, data, keep_title(data, draft), options)
     write_draft(folder, draft, options)
     return draft
@@ -127,7 +129,7 @@ def build_row_parts(table: Table, keys: Array | None, options: Options, *, title
     used = set(get_kind(fitted).input_names)
     warnings = [*copy_warnings, *refuse_unless_class(_check_targets(table, layout, used, options), options)]
     check_test_set(problem, hidden, notes, min_rows=options.min_hidden_rows)
-    baseline, validation, baseline_warnings = _choose_baseline(problem, layout, options)
+    baseline, validation, baseline_warnings = _choose_baseline(problem, layout, options, notes)
     warnings += [*baseline_warnings, *warn_about_unused_texts(table, list_unused_texts(table, used))]
     if training.stored_rows < len(training.targets):
         notes["operators' copy"] = f"the last {training.stored_rows:,} public images; entrants get all as files"
@@ -166,14 +168,16 @@ def _check_targets(table: Table, layout: Layout, used: Collection[str], options:
     return findings + warn_about_leakage(inputs, targets, layout.split, has_classes=has_classes, is_meant=options.keeps)
 
 
-def _choose_baseline(problem: Problem, layout: Layout, options: Options) -> tuple[bytes, Validation, list[str]]:
+def _choose_baseline(
+    problem: Problem, layout: Layout, options: Options, notes: dict[str, str]
+) -> tuple[bytes, Validation, list[str]]:
     """Return the owner's model or a trained one, its validation scores, and warnings about it."""
     if baseline := layout.own_model:
         validation = validate_own_model(problem, baseline, options.progress)
         require_useful_own_model(validation)
         warnings: list[str] = [WeakBaseline(LOCAL_TIMES)] if CONVERTED_TO_UTC in layout.features.notes else []
     else:
-        is_linear = options.baseline == "linear"
+        problem, is_linear = leave_out_extreme_targets(problem, notes), options.baseline == "linear"
         baseline, validation = train_baseline(problem, is_linear=is_linear, progress=options.progress)
         weakness = explain_weak_baseline(layout.preprocessing)
         warnings = [*validation.warnings, *_object_to_default_baseline(weakness, options)]

@@ -1,6 +1,7 @@
 """Fits the preprocessing, the architecture and the evaluator of a competition to its training rows."""
 
 from collections.abc import Mapping, Sequence
+from contextlib import suppress
 from dataclasses import dataclass, replace
 from typing import Any, cast
 
@@ -16,6 +17,7 @@ from zarathustra.datasets.tables.table import find_column, fold_name
 from zarathustra.datasets.tokens import read_tokenizer
 from zarathustra.drafting.baselines.networks import OUTPUT, describe_network
 from zarathustra.drafting.baselines.problem import LARGE_TABLE, Folds, sample_rows
+from zarathustra.drafting.earlier_split import carry_over_subsets, identify_rows
 from zarathustra.drafting.equal_rows import (
     derive_seed,
     hash_column,
@@ -48,6 +50,7 @@ from zarathustra.formats.preprocessing import (
     match_categories,
 )
 from zarathustra.kinds.fitting import fit_features
+from zarathustra.kinds.loading import load_table_and_split_keys
 from zarathustra.kinds.registry import get_kind
 from zarathustra.sdk.templates.ceilings import (
     describe_open_architecture,
@@ -94,6 +97,10 @@ class _Labelled:
         """Return a number for each of these rows, which is the same for those that must stay in one validation fold."""
         return number_equal_rows(self.inputs[rows]) if self.keys is None else self.keys[rows]
 
+    def hash_rows(self) -> tuple[Array, Array]:
+        """Return the hashes of the usable rows' inputs and labels."""
+        return self.inputs[self.rows], hash_column(self.table.columns[self.table.target])[self.rows]
+
 
 def lay_out_within_limits(table: Table, keys: Array | None, options: Options) -> tuple[Layout, Split, Sequence[str]]:
     """Split and encode a table. The limit on hidden rows depends on the features, which depend on the split.
@@ -114,6 +121,7 @@ def lay_out_within_limits(table: Table, keys: Array | None, options: Options) ->
             sides = split_rows(
                 rows, keys, options, inputs=inputs, classes=classes, most=most, outputs=outputs, seed=seed
             )
+            sides = _keep_earlier_split(labelled, sides, most=most, outputs=outputs)
         else:
             sides = keep_split(rows, table.subsets, keys, options, inputs=inputs, most=most, outputs=outputs, seed=seed)
         require_training_rows(sides, options.minimums.training_rows)
@@ -124,6 +132,33 @@ def lay_out_within_limits(table: Table, keys: Array | None, options: Options) ->
         if len(split.hidden) <= allowed:
             return layout, sides, warnings
         most = min(allowed, most - 1)
+
+
+def _keep_earlier_split(labelled: _Labelled, new: Split, *, most: int, outputs: int) -> Split:
+    """Return the random split of an earlier version of this table, or else the `new` one."""
+    rows, options = labelled.rows, labelled.options
+    if labelled.keys is not None or labelled.table.files:  # a folder's split table has no inputs
+        return new
+    for path in options.earlier_tables:
+        with suppress(Invalid):  # it is another table, or too few of its hidden rows are left
+            earlier = _select_labelled(*load_table_and_split_keys(path, options), options)
+            if earlier.table.subsets is None:
+                continue
+            hashes, earlier_hashes = labelled.hash_rows(), earlier.hash_rows()
+            if np.array_equal(hashes, earlier_hashes):  # the same options repeat the split, and others ask for another
+                return new
+            identities = identify_rows(*hashes), identify_rows(*earlier_hashes)
+            if (found := carry_over_subsets(*identities, earlier.table.subsets[earlier.rows], new)) is None:
+                continue
+            subsets = np.full(len(labelled.inputs), TRAIN)
+            subsets[rows] = found
+            seed = derive_seed(*(column[found == TRAIN] for column in hashes))
+            kept = keep_split(
+                rows, subsets, None, options, inputs=labelled.inputs, most=most, outputs=outputs, seed=seed
+            )
+            note = f"kept from {path.name}, which has almost the same rows. New and changed rows are public"
+            return replace(kept, notes={**kept.notes, "earlier split": note})
+    return new
 
 
 def lay_out_training_rows(table: Table, keys: Array | None, options: Options) -> Layout:

@@ -9,6 +9,7 @@ import numpy as np
 from zarathustra.converters.outputs import compute_probabilities
 from zarathustra.datasets.categories import list_categories
 from zarathustra.datasets.tables.table import Table, find_column
+from zarathustra.drafting.baselines.extreme_targets import leave_out_extreme_targets
 from zarathustra.drafting.options import Options
 from zarathustra.drafting.tensors import INPUT
 from zarathustra.formats.model_file import read_model
@@ -36,6 +37,7 @@ def predict_test_file(training: Path, test: Path, options: Options) -> TrainedBa
     layout = lay_out_training_rows(table, keys, options)
     fitted = layout.preprocessing
     problem = build_problem(layout.architecture, fitted, layout.training, layout.evaluator, layout.folds)
+    problem = leave_out_extreme_targets(problem, {})
     model, validation = train_baseline(problem, is_linear=False, progress=options.progress)
 
     inputs = apply_preprocessing(fitted, get_kind(fitted).read_inputs(test).columns)

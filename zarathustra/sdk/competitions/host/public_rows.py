@@ -29,7 +29,7 @@ from zarathustra.sdk.competitions.test_set_copies import compute_seal
 from zarathustra.sdk.network.client import Reader
 from zarathustra.sdk.projects.definition import Artefacts
 from zarathustra.sdk.projects.download import fetch_referenced_file, fetch_spec
-from zarathustra.sdk.projects.folder import locate_test_set
+from zarathustra.sdk.projects.folder import list_split_tables, locate_test_set
 from zarathustra.sdk.projects.objections import OVERRIDE, Objector
 from zarathustra.sdk.projects.predecessor import is_open
 from zarathustra.sdk.projects.scoring import fetch_test_set
@@ -122,7 +122,7 @@ class PublicRowsCheck:
 
 def _find_split_table(folder: Path, seal: bytes) -> Path | None:
     """Return the split table that belongs to a test set, if both are beside this project's folder."""
-    for table in sorted(locate_test_set(folder).parent.glob("?*.split.*")):
+    for table in list_split_tables(folder):
         test_set = locate_test_set(table.with_name(table.name.rpartition(".split.")[0]))
         with suppress(Invalid):
             if compute_seal(read_file(test_set, max_bytes=MAX_TEST_SET_BYTES)) == seal:

@@ -404,8 +404,8 @@ class MarketContract:
 
         No transaction is sent, but the RPC node sees the arguments.
         """
-        function, consent = ("reveal", ()) if signature is None else ("revealFor", (signature,))
-        await self._bind_market(project_id).simulate(function, project_id, index, parameters_cid, salt, *consent)
+        function, arguments = _build_call("reveal", signature, project_id, index, parameters_cid, salt)
+        await self._bind_market(project_id).simulate(function, *arguments)
 
     async def reveal_for(
         self,
@@ -438,9 +438,8 @@ class MarketContract:
 
         With the contributor's `signature` of `offer_digest`, any account can send it.
         """
-        function, consent = ("offer", ()) if signature is None else ("offerFor", (signature,))
-        terms = project_id, index, parameters_cid, salt, price, key_hash
-        return (await self._bind_market(project_id).send(function, *terms, *consent)).receipt
+        function, arguments = _build_call("offer", signature, project_id, index, parameters_cid, salt, price, key_hash)
+        return (await self._bind_market(project_id).send(function, *arguments)).receipt
 
     async def validate_offer(
         self,
@@ -454,9 +453,8 @@ class MarketContract:
         signature: EcdsaSignature | None = None,
     ) -> None:
         """Simulate `offer` and raise the same errors. No transaction is sent, but the RPC node sees the arguments."""
-        function, consent = ("offer", ()) if signature is None else ("offerFor", (signature,))
-        terms = project_id, index, parameters_cid, salt, price, key_hash
-        await self._bind_market(project_id).simulate(function, *terms, *consent)
+        function, arguments = _build_call("offer", signature, project_id, index, parameters_cid, salt, price, key_hash)
+        await self._bind_market(project_id).simulate(function, *arguments)
 
     async def publish_key(self, project_id: ProjectId, index: SubmissionIndex, key: bytes) -> Receipt | None:
         """Publish a winner's key, which its reward waits for. Return None, and show it to nobody, if it is not due.
@@ -533,3 +531,8 @@ class MarketContract:
         markets = [SendingContract(self._sender, market) for market in self._deployment.markets.values()]
         paid = await _send_each_if_due("NothingToWithdraw", [(market, "withdraw", (token, to)) for market in markets])
         return Wei(sum(find_fact(mined, Withdrawn).amount for mined in paid))
+
+
+def _build_call(function: str, signature: EcdsaSignature | None, *arguments: object) -> tuple[str, tuple[object, ...]]:
+    """Return a contributor's call, or its variant for any sender if the contributor has signed it."""
+    return (function, arguments) if signature is None else (f"{function}For", (*arguments, signature))

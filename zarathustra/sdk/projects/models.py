@@ -9,6 +9,7 @@ from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.limits import MAX_ARTEFACT_BYTES
 from zarathustra.core.outcomes import Outcome
 from zarathustra.core.reasons import Reason
+from zarathustra.core.sealing import Seal
 from zarathustra.core.types import Cid, ProjectId, SubmissionIndex
 from zarathustra.formats.limits import MAX_PARAMETERS_BYTES
 from zarathustra.formats.sealed_model import open_model, validate_header
@@ -36,23 +37,35 @@ async def fetch_model(
     file. `checks_header` also applies the operators' rules for a challenger's seller and recipients.
     """
     cid = await reader.market.fetch_parameters_cid(project_id, index)
-    seal = await reader.market.fetch_seal(project_id, index, cid)
-    if seal is None:
+    if (seal := await reader.market.fetch_seal(project_id, index, cid)) is None:
         return await reader.artefacts.fetch(cid, max_bytes=MAX_PARAMETERS_BYTES)
+    return await _open_sealed(reader, index, cid, seal, key=key, checks_header=checks_header)
+
+
+async def fetch_model_cid(reader: Reader, project_id: ProjectId, index: SubmissionIndex) -> Cid:
+    """Return the CID of a submission's plain model. A sealed one must be downloaded for that, as by `fetch_model`."""
+    cid = await reader.market.fetch_parameters_cid(project_id, index)
+    if (seal := await reader.market.fetch_seal(project_id, index, cid)) is None:
+        return cid
+    return await asyncio.to_thread(compute_cid, await _open_sealed(reader, index, cid, seal))
+
+
+async def _open_sealed(
+    reader: Reader,
+    index: SubmissionIndex,
+    cid: Cid,
+    seal: Seal,
+    *,
+    key: bytes | None = None,
+    checks_header: bool = False,
+) -> bytes:
+    project_id = seal.seller.project_id
     key = seal.offer.key or key or await _wait_for_key(reader, project_id, index)
     file = await reader.artefacts.fetch(cid, max_bytes=MAX_ARTEFACT_BYTES)
     if checks_header:
         quorum_bps = (await reader.market.fetch_stored_project(project_id)).quorum_bps
         await validate_header(file, seal, quorum_bps, reader.tasks.fetch_were_recipients)
     return await asyncio.to_thread(open_model, file, key)
-
-
-async def fetch_model_cid(reader: Reader, project_id: ProjectId, index: SubmissionIndex) -> Cid:
-    """Return the CID of a submission's plain model. A sealed one must be downloaded for that, as by `fetch_model`."""
-    cid = await reader.market.fetch_parameters_cid(project_id, index)
-    if await reader.market.fetch_seal(project_id, index, cid) is None:
-        return cid
-    return await asyncio.to_thread(compute_cid, await fetch_model(reader, project_id, index))
 
 
 async def _wait_for_key(reader: Reader, project_id: ProjectId, index: SubmissionIndex) -> bytes:

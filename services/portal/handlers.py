@@ -68,7 +68,9 @@ class Pages:
             *home.build_routes(self._server, denylist),
             *self._downloads.briefs.build_routes(self._server),
             *leaderboard.build_routes(self._server),
-            *submission.build_routes(self._server, denylist, has_receipts=self._downloads.has_receipts),
+            *submission.build_routes(
+                self._server, denylist, self._deployment.get_release, has_receipts=self._downloads.has_receipts
+            ),
             *network.build_routes(
                 self._server, self._deployment, self._agreement, has_network=self._downloads.has_network
             ),

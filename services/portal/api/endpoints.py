@@ -159,7 +159,7 @@ async def find_stats(connection: AsyncConnection, _asked: Question) -> Stats:
 
 
 def build_endpoints(get_release: GetRelease) -> tuple[Endpoint, ...]:
-    """Return the API's main endpoints. An operator's share of a fee depends on the release of its project's market."""
+    """Return the API's main endpoints. Fees and lost bonds depend on the release of a project's market."""
     return (
         Endpoint(
             "projects", "Projects, the newest first", Page[Project], lambda db, q: queries.list_projects(db, q.part)
@@ -214,7 +214,7 @@ def build_endpoints(get_release: GetRelease) -> tuple[Endpoint, ...]:
             "projects/{project}/submissions/{submission}",
             "One submission, with its timeline and votes",
             SubmissionStory,
-            lambda db, q: read_story(db, q.get_number("project"), q.get_number("submission")),
+            lambda db, q: read_story(db, q.get_number("project"), q.get_number("submission"), get_release),
         ),
         Endpoint("projects/{project}/claims", "A competition's claims, the highest first", Page[Claim], find_claims),
         Endpoint(

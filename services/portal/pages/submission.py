@@ -14,6 +14,7 @@ from services.portal.projection.history import read_rotated_keys
 from services.portal.projection.money import find_lost_bond
 from services.portal.projection.reads import queries
 from services.portal.projection.reads.accounts import read_credit
+from services.portal.projection.reads.fees import GetRelease
 from services.portal.projection.reads.leaderboard import read_usages
 from services.portal.projection.reads.story import read_story
 from services.portal.win_notes import read_win_notes
@@ -22,16 +23,20 @@ from zarathustra.runtime.denylist import DenylistFile
 WIDTHS: Final = {"wide": 760, "narrow": 320}  # of the diagram
 
 
-def build_routes(server: PageServer, denylist: DenylistFile, *, has_receipts: bool) -> list[web.RouteDef]:
+def build_routes(
+    server: PageServer, denylist: DenylistFile, get_release: GetRelease, *, has_receipts: bool
+) -> list[web.RouteDef]:
     async def load_page_values(connection: AsyncConnection, asked: Question) -> dict[str, Any]:
-        return {**await find_submission(denylist, connection, asked), "has_receipt": has_receipts}
+        return {**await find_submission(denylist, get_release, connection, asked), "has_receipt": has_receipts}
 
     return [web.get("/projects/{project}/submissions/{submission}", server.show("submission.html", load_page_values))]
 
 
-async def find_submission(denylist: DenylistFile, connection: AsyncConnection, asked: Question) -> dict[str, Any]:
+async def find_submission(
+    denylist: DenylistFile, get_release: GetRelease, connection: AsyncConnection, asked: Question
+) -> dict[str, Any]:
     project = await queries.find_project(connection, asked.get_number("project"))
-    story = await read_story(connection, project.project_id, asked.get_number("submission"))
+    story = await read_story(connection, project.project_id, asked.get_number("submission"), get_release)
     one, metric = story.submission, find_metric(project)
     claimed = None if story.claim is None else story.claim.gain
     is_plain = project.measure is not None and project.measure.is_plain_gain

@@ -9,7 +9,7 @@ from sqlalchemy import RowMapping, and_, func, select
 from sqlalchemy.ext.asyncio import AsyncConnection
 
 from services.portal.projection.history import read_events
-from services.portal.projection.money import LOSES_BOND
+from services.portal.projection.reads.fees import GetRelease
 from services.portal.projection.reads.forecast import read_forecast
 from services.portal.projection.reads.queries import find_project, find_submission, read_claim
 from services.portal.projection.tables import REPORT, facts, files, state, submissions
@@ -26,7 +26,7 @@ from zarathustra.core.outcomes import Outcome
 from zarathustra.core.project import SubmissionStatus
 from zarathustra.core.reasons import Reason
 from zarathustra.core.timeline import Seen, Situation, Stage, Step, build_timeline
-from zarathustra.core.types import BlockNumber, OperatorId, SetVersion, TaskId, Wei
+from zarathustra.core.types import BlockNumber, OperatorId, ProjectId, SetVersion, TaskId, Wei
 from zarathustra.formats.gain_texts import explain_miss
 from zarathustra.wire.codec import decode, decode_as, decode_event
 from zarathustra.wire.json_view import to_json_value
@@ -38,7 +38,9 @@ CLOCKS: Final = (
 )
 
 
-async def read_story(connection: AsyncConnection, project_id: int, index: int) -> SubmissionStory:
+async def read_story(
+    connection: AsyncConnection, project_id: int, index: int, get_release: GetRelease
+) -> SubmissionStory:
     """Return a submission with its timeline and votes. Raises Invalid(NOT_FOUND)."""
     submission = await find_submission(connection, project_id, index)
     is_about = and_(facts.c.project_id == project_id, facts.c.submission_index == index, facts.c.is_live)
@@ -52,10 +54,12 @@ async def read_story(connection: AsyncConnection, project_id: int, index: int) -
     reason = await _read_reason(connection, reports[-1]) if reports else None
     is_first = and_(submissions.c.project_id == project_id, submissions.c.index == 1)
     has_check = bool(await connection.scalar(select(submissions.c.is_check).where(is_first)))
+    project = await find_project(connection, project_id)
+    is_sealed = project.is_sealed(get_release(ProjectId(project_id)))
     return SubmissionStory(
         submission=submission,
-        explanation=await _explain_miss(connection, submission)
-        or explain_submission(submission, reason, has_check=has_check),
+        explanation=_explain_miss(submission, project)
+        or explain_submission(submission, reason, has_check=has_check, is_sealed=is_sealed),
         timeline=_describe_steps(steps),
         votes=tuple(vote for one in seen if (vote := _describe_vote(one)) is not None),
         report_cid=reports[-1] if reports else None,
@@ -65,12 +69,11 @@ async def read_story(connection: AsyncConnection, project_id: int, index: int) -
     )
 
 
-async def _explain_miss(connection: AsyncConnection, submission: Submission) -> str:
+def _explain_miss(submission: Submission, project: Project) -> str:
     """Say why a model of a continuous project missed; empty for any other submission."""
     is_model = submission.index != 0 and not submission.is_check and submission.claim_number is None
     if not is_model or submission.outcome != Outcome.NOT_IMPROVED.name:
         return ""
-    project = await find_project(connection, submission.project_id)
     if refusal := explain_refusal(submission, project):
         return explain_outcome(Outcome.NOT_IMPROVED, miss=refusal)
     is_unit_known = project.champion_value is not None
@@ -93,11 +96,13 @@ def explain_refusal(submission: Submission, project: Project) -> str:
     return explain_refused_win(project.terms.rewards, gain=gain, price=int(submission.price), token=token)
 
 
-def explain_submission(submission: Submission, reason: Reason | None = None, *, has_check: bool = False) -> str:
+def explain_submission(
+    submission: Submission, reason: Reason | None = None, *, has_check: bool = False, is_sealed: bool = False
+) -> str:
     """Return the text that explains a submission's outcome to its contributor.
 
     A win that a dispute overturned gets its own text, although its stored outcome is still IMPROVED. `has_check` says
-    whether the project is a competition whose test set was checked.
+    whether the project is a competition whose test set was checked, and `is_sealed` whether it takes sealed models.
     """
     is_claim = submission.claim_number is not None
     if submission.is_undone:
@@ -109,9 +114,8 @@ def explain_submission(submission: Submission, reason: Reason | None = None, *, 
         return f"The verdict was overturned, so the reward went back to the pool.{bond}"
     kind = TaskKind.CHECK if submission.is_check else TaskKind.CLAIM if is_claim and has_check else TaskKind.OTHER
     outcome = Outcome[submission.outcome or Outcome.NONE.name]
-    # A plain or unrevealed model has no price, but its refund shows that it cost only a fee.
-    is_sealed = submission.price is not None or (outcome in LOSES_BOND and bool(submission.bond_returned))
-    return explain_outcome(outcome, reason, is_claim=is_claim, kind=kind, is_sealed=is_sealed and not is_claim)
+    is_model = submission.index != 0 and not is_claim
+    return explain_outcome(outcome, reason, is_claim=is_claim, kind=kind, is_sealed=is_sealed and is_model)
 
 
 async def _read_reason(connection: AsyncConnection, report_cid: str) -> Reason | None:

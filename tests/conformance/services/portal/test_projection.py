@@ -47,10 +47,12 @@ from tests.kit.portal.market import (
     settle,
 )
 from tests.kit.signing.values import make_evaluation
+from zarathustra.chain.contract_releases import NEWEST, SEVENTH, Release
 from zarathustra.core import events
 from zarathustra.core.digests import evaluation_hash
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.events import ChainEvent
+from zarathustra.core.formatting.explanations import MEANINGS, SEALED_MEANINGS
 from zarathustra.core.messages import Abstained, AttestationSigned, EvaluationProposed
 from zarathustra.core.outcomes import Outcome
 from zarathustra.core.reasons import Reason
@@ -166,9 +168,9 @@ async def test_baseline_leads_again_after_a_reorg_removes_the_champion(database:
 async def test_settled_submission_has_a_timeline(database: Database, chain: MarketChain) -> None:
     await take(database, chain.records)
     async with database.read() as connection:
-        story = await read_story(connection, 1, 1)
+        story = await read_story(connection, 1, 1, DEPLOYMENT.get_release)
         with pytest.raises(Invalid) as caught:
-            await read_story(connection, 1, 9)
+            await read_story(connection, 1, 9, DEPLOYMENT.get_release)
     assert [step.text for step in story.timeline][-4:] == [
         "attested 2 of 3 (66.6 % of the stake)",
         "certified",
@@ -177,6 +179,17 @@ async def test_settled_submission_has_a_timeline(database: Database, chain: Mark
     ]
     assert story.timeline[0].seconds == 12.0
     assert caught.value.reason is Reason.NOT_FOUND
+
+
+@pytest.mark.parametrize(("release", "costs_one_fee"), [(NEWEST, True), (SEVENTH, False)])
+async def test_markets_release_decides_whether_a_failure_is_said_to_cost_one_fee(
+    database: Database, chain: MarketChain, release: Release, costs_one_fee: bool
+) -> None:
+    chain.mine(*enter(1, 4, Outcome.WORSE, 0))
+    await take(database, chain.records)
+    async with database.read() as connection:
+        story = await read_story(connection, 1, 4, lambda _project_id: release)
+    assert story.explanation == (SEALED_MEANINGS if costs_one_fee else MEANINGS)[Outcome.WORSE]
 
 
 async def test_queued_submission_has_a_forecast_based_on_earlier_evaluations(
@@ -188,8 +201,8 @@ async def test_queued_submission_has_a_forecast_based_on_earlier_evaluations(
     async with database.write() as connection:
         await store_tip(connection, Header(BlockNumber(9), BlockHash(ZERO32), BlockHash(ZERO32), last))
     async with database.read() as connection:
-        forecast = (await read_story(connection, 1, 4)).forecast
-        assert (await read_story(connection, 1, 1)).forecast is None
+        forecast = (await read_story(connection, 1, 4, DEPLOYMENT.get_release)).forecast
+        assert (await read_story(connection, 1, 1, DEPLOYMENT.get_release)).forecast is None
     assert forecast is not None
     assert (forecast.ahead, forecast.evaluations) == (1, 3)
     assert forecast.usual_at.timestamp() == last + 2 * SECONDS_PER_BLOCK  # each evaluation took one block
@@ -416,7 +429,9 @@ async def test_votes_stored_by_earlier_portal_versions_are_migrated_once(
     async with open_database(url) as emptied:
         await take(emptied, chain.records)
         async with emptied.write() as connection:
-            assert [one.answer for one in (await read_story(connection, 1, 1)).votes] == ["abstain"]
+            assert [one.answer for one in (await read_story(connection, 1, 1, DEPLOYMENT.get_release)).votes] == [
+                "abstain"
+            ]
             assert await connection.scalar(select(files.c.cid)) == "m"
             names = await connection.run_sync(lambda sync: inspect(sync).get_table_names())
             for prefix, name in product(prefixes, columns):
@@ -529,7 +544,7 @@ async def test_event_from_a_newer_release_is_listed_and_does_not_stop_the_projec
     chain.mine(settle(1, 1, later, 0))
     await take(database, settled)
     async with database.read() as connection:
-        assert (await read_story(connection, 1, 1)).submission.outcome != later
+        assert (await read_story(connection, 1, 1, DEPLOYMENT.get_release)).submission.outcome != later
         assert (await list_changes(connection, 0, 1_000))[-1].data.keys() == {"event"}
 
 

@@ -64,7 +64,7 @@ class Scene:
 
     async def count_votes(self) -> int:
         async with self.database.read() as connection:
-            return len((await read_story(connection, 1, 1)).votes)
+            return len((await read_story(connection, 1, 1, DEPLOYMENT.get_release)).votes)
 
 
 @pytest.fixture

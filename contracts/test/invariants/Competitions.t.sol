@@ -112,10 +112,10 @@ contract CompetitionCampaign is HoldoutTest {
             try administration.pause() {} catch {}
         } else if (choice % 8 == 3) {
             uint32 index = competition().index;
-            vm.prank(stranger);
+            vm.prank(outsider);
             try market.extend{value: value}(projectId, index, 1) {} catch {}
         } else {
-            vm.prank(stranger);
+            vm.prank(outsider);
             try market.topUp{value: value}(projectId, 0, FEE) {} catch {}
         }
     }
@@ -159,7 +159,7 @@ contract CompetitionCampaign is HoldoutTest {
         bool overturns =
             isWithheld && choice % 2 == 0 && vm.getBlockNumber() < market.withheldReward(projectId, index).until;
         if (overturns) {
-            disputeBy(stranger, projectId, index);
+            disputeBy(outsider, projectId, index);
             center.resolve(projectId, index, true);
         } else if (isWithheld) {
             skipBlocks(DISPUTE_BLOCKS);

@@ -133,7 +133,7 @@ abstract contract ContributorActions is OwnerActions {
         uint256 amount = tasks * book.fee;
         bytes memory call = abi.encodeCall(IModelSubmission.extend, (id, index, tasks));
         bool isOpenToAll = gatedUntil[id] != 0 || index == 0 || index >= book.count;
-        address sender = isOpenToAll ? stranger : submissionAt(id, index).contributor;
+        address sender = isOpenToAll ? outsider : submissionAt(id, index).contributor;
         (bool succeeded,) = attempt(sender, address(submissions), fund(sender, book.token, amount), call);
         bool isDue = index != 0 && index < book.count && vm.getBlockNumber() < book.publishedUntil;
         if (succeeded != (isDue && isExact(book.token))) blame(5, "prepaying tasks");
@@ -156,7 +156,7 @@ abstract contract ContributorActions is OwnerActions {
         bool isDue = isNext && canPay && hasData && isLive && center.canOpen();
         bool isAuthor = account == author;
         bytes memory call = isAuthor ? revealForCall(id, index) : revealCall(id, index);
-        (bool succeeded,) = attempt(isAuthor ? stranger : account, address(submissions), 0, call);
+        (bool succeeded,) = attempt(isAuthor ? outsider : account, address(submissions), 0, call);
         if (succeeded != isDue) blame(8, "revealing a submission");
         if (!succeeded) return mark("reveal refused");
         mark("revealed");
@@ -170,7 +170,7 @@ abstract contract ContributorActions is OwnerActions {
         bool isDue = gatedUntil[id] == 0 && submissionAt(id, index).status == SubmissionStatus.COMMITTED;
         bool isAuthor = account == author;
         bytes memory call = offerCall(id, index, SafeCast.toUint96(price), isAuthor);
-        (bool succeeded,) = attempt(isAuthor ? stranger : account, address(submissions), 0, call);
+        (bool succeeded,) = attempt(isAuthor ? outsider : account, address(submissions), 0, call);
         if (succeeded != isDue) blame(8, "offering a submission");
         if (!succeeded) return;
         sales[id][index] = Sale(price, true);

@@ -14,7 +14,7 @@ abstract contract DisputeActions is KeeperActions {
         if (id == 0) return;
         Held storage held = helds[id][index];
         if (chance(seed, 1, 8)) waitUntil(held.until);
-        address sender = chance(seed, 2, 6) ? stranger : resolver;
+        address sender = chance(seed, 2, 6) ? outsider : resolver;
         bool isOverturned = chance(seed, 3, 2);
         bytes memory call = abi.encodeCall(IAttestationCenter.resolve, (held.taskId, isOverturned));
         (bool succeeded,) = attempt(sender, address(center), 0, call);

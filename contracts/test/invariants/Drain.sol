@@ -24,12 +24,12 @@ abstract contract Drain is OrderChecks {
             bool isOpen = books[id].status == ProjectStatus.OPEN || books[id].status == ProjectStatus.SUSPENDED;
             if (!isOpen) continue;
             waitUntil(books[id].openUntil);
-            tryClose(id, stranger);
+            tryClose(id, outsider);
         }
         for (uint256 id = 1; id <= projectTotal(); ++id) {
             if (books[id].status != ProjectStatus.CLOSED || books[id].pool + books[id].budget == 0) continue;
             waitUntil(books[id].openUntil + submissions.ESCROW_GRACE());
-            tryWithdrawEscrow(id, stranger);
+            tryWithdrawEscrow(id, outsider);
         }
         for (uint256 index = 0; index < SEATS; ++index) {
             if (canClaim(index, dues.length)) claim(index, dues.length);

@@ -26,7 +26,7 @@ abstract contract KeeperActions is CertificateActions {
         if (!isFound || vm.getBlockNumber() <= taskOf(taskId).seedBlock || !hasSeed(taskId)) return;
         bytes memory header = headerIfNeeded(taskId);
         (bool succeeded,) =
-            attempt(stranger, address(center), 0, abi.encodeCall(IAttestationCenter.fixSeed, (taskId, header)));
+            attempt(outsider, address(center), 0, abi.encodeCall(IAttestationCenter.fixSeed, (taskId, header)));
         if (!succeeded) blame(8, "fixing a seed");
         mark("seed fixed");
     }
@@ -56,7 +56,7 @@ abstract contract KeeperActions is CertificateActions {
         if (chance(seed, 1, 8)) return release(id, index);
         bool isRight = !chance(seed, 2, 8);
         bytes memory call = abi.encodeCall(IModelSubmission.publishKey, (id, index, keyOf(id, isRight ? index : 0)));
-        (bool succeeded,) = attempt(stranger, address(submissions), 0, call);
+        (bool succeeded,) = attempt(outsider, address(submissions), 0, call);
         bool isDue = isRight && !sales[id][helds[id][index].previousChampion].isSecret;
         if (succeeded != isDue) blame(8, "publishing a key");
         if (!succeeded) return;
@@ -104,7 +104,7 @@ abstract contract KeeperActions is CertificateActions {
 
     function advance(uint256 id, uint256 steps) internal {
         (bool succeeded,) =
-            attempt(stranger, address(submissions), 0, abi.encodeCall(IModelSubmission.advance, (id, steps)));
+            attempt(outsider, address(submissions), 0, abi.encodeCall(IModelSubmission.advance, (id, steps)));
         if (!succeeded) blame(5, "advancing a project");
         sync(id);
     }
@@ -114,7 +114,7 @@ abstract contract KeeperActions is CertificateActions {
         Task memory task = taskOf(work.taskId);
         bool isRipe = work.approvals + work.expiries == 0 && vm.getBlockNumber() >= deadlineOf(work.taskId);
         (bool succeeded,) =
-            attempt(stranger, address(center), 0, abi.encodeCall(IAttestationCenter.expireTask, (work.taskId)));
+            attempt(outsider, address(center), 0, abi.encodeCall(IAttestationCenter.expireTask, (work.taskId)));
         if (succeeded != isRipe) blame(task.status == TaskStatus.OPEN ? 5 : 2, "expiring a task");
         if (!succeeded) return;
         ++work.expiries;
@@ -126,7 +126,7 @@ abstract contract KeeperActions is CertificateActions {
         bool isPayable = helds[id][index].status != RewardStatus.NONE && !sales[id][index].isSecret;
         bool isRipe = isPayable && vm.getBlockNumber() >= helds[id][index].until;
         (bool succeeded,) =
-            attempt(stranger, address(submissions), 0, abi.encodeCall(IModelSubmission.release, (id, index)));
+            attempt(outsider, address(submissions), 0, abi.encodeCall(IModelSubmission.release, (id, index)));
         if (succeeded != isRipe) blame(8, "releasing a reward");
         if (!succeeded) return;
         if (helds[id][index].status == RewardStatus.DISPUTED) mark("dispute without a ruling");
@@ -138,7 +138,7 @@ abstract contract KeeperActions is CertificateActions {
         bool isOldest = helds[id][previous].status != RewardStatus.AWAITING_KEY;
         bool isRipe = sales[id][previous].isSecret || vm.getBlockNumber() >= helds[id][index].until;
         (bool succeeded,) =
-            attempt(stranger, address(submissions), 0, abi.encodeCall(IModelSubmission.undoWin, (id, index)));
+            attempt(outsider, address(submissions), 0, abi.encodeCall(IModelSubmission.undoWin, (id, index)));
         if (succeeded != (isOldest && isRipe)) blame(5, "undoing a win");
         if (succeeded) noteUndone(id, index);
     }
@@ -152,7 +152,7 @@ abstract contract KeeperActions is CertificateActions {
         uint256 before = earnedBy(receiver, money);
         // forge-lint: disable-next-line(unsafe-typecast) A number of settlements.
         bytes memory call = abi.encodeCall(IAttestationCenter.claim, (signerOf[index], uint64(upTo)));
-        (bool succeeded,) = attempt(stranger, address(center), 0, call);
+        (bool succeeded,) = attempt(outsider, address(center), 0, call);
         if (succeeded != isRipe) blame(8, "claiming fees");
         if (!succeeded) return;
         noteClaim(index, end);
@@ -176,7 +176,7 @@ abstract contract KeeperActions is CertificateActions {
             ? account == address(refusing) || account == address(burning)
             : token.mood() == MoodyToken.Mood.REFUSING;
         bytes memory call = abi.encodeCall(IModelSubmission.withdrawFor, (account, money));
-        (bool succeeded,) = attempt(stranger, address(submissions), 0, call);
+        (bool succeeded,) = attempt(outsider, address(submissions), 0, call);
         if (succeeded == isRefused) blame(8, "paying a credit");
         if (!succeeded) return mark("payment refused by its receiver");
         notePaid(account, money, before - balanceIn(money, address(submissions)));

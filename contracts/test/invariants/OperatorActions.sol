@@ -30,7 +30,7 @@ abstract contract OperatorActions is ContributorActions {
 
     function increase(uint256 index, uint96 amount) private {
         bytes memory call = abi.encodeCall(IAvsGovernance.increaseStake, (signerOf[index], amount));
-        (bool succeeded,) = attempt(stranger, address(governance), amount, call);
+        (bool succeeded,) = attempt(outsider, address(governance), amount, call);
         if (succeeded != isIn(index)) blame(5, "adding to a stake");
         if (!succeeded) return;
         seats[index].stake += amount;
@@ -161,10 +161,10 @@ abstract contract OperatorActions is ContributorActions {
         Registration memory registration = registrationOf(governance, index, STAKE);
         registration.blsKey = BlsSigner.publicKey(secret);
         registration.signingKey = operatorOf(signer);
-        registration.possession = possessionBy(stranger, governance, secret, operatorOf(signer));
-        registration.consent = consentBy(signingSecret(signer), governance, stranger, secret);
+        registration.possession = possessionBy(outsider, governance, secret, operatorOf(signer));
+        registration.consent = consentBy(signingSecret(signer), governance, outsider, secret);
         bytes memory call = abi.encodeCall(IAvsGovernance.registerOperator, (registration));
-        (bool succeeded,) = attempt(stranger, address(governance), STAKE, call);
+        (bool succeeded,) = attempt(outsider, address(governance), STAKE, call);
         if (succeeded) blame(6, isKeyOld ? "a BLS key that registered twice" : "a signer that registered twice");
         mark("second registration refused");
     }
@@ -192,7 +192,7 @@ abstract contract OperatorActions is ContributorActions {
     /// @dev Invariant 8: anyone can free the slot once the stake has unbonded.
     function releaseSeat(uint256 index) internal {
         bytes memory call = abi.encodeCall(IAvsGovernance.releaseSlot, (signerOf[index]));
-        (bool succeeded,) = attempt(stranger, address(governance), 0, call);
+        (bool succeeded,) = attempt(outsider, address(governance), 0, call);
         if (succeeded != (isLeaving(index) && isUnbonded(index))) blame(8, "freeing a slot");
         if (!succeeded) return;
         stakeCredits[seats[index].owner] += noteExit(index);
@@ -201,7 +201,7 @@ abstract contract OperatorActions is ContributorActions {
 
     function sealSet() internal {
         (bool succeeded,) =
-            attempt(stranger, address(governance), 0, abi.encodeCall(IAvsGovernance.sealOperatorSet, ()));
+            attempt(outsider, address(governance), 0, abi.encodeCall(IAvsGovernance.sealOperatorSet, ()));
         if (succeeded != canSeal()) blame(5, "sealing a set");
         if (!succeeded) return;
         noteSeal();

@@ -21,9 +21,9 @@ abstract contract OwnerActions is FeeBooks {
         Book storage book = books[id];
         uint96 pool = uint96(draw(seed, 1, 0, 20 ether));
         uint96 budget = uint96(draw(seed, 2, 0, 1 ether));
-        uint256 value = fund(stranger, book.token, uint256(pool) + budget);
+        uint256 value = fund(outsider, book.token, uint256(pool) + budget);
         bytes memory call = abi.encodeCall(IModelSubmission.topUp, (id, pool, budget));
-        (bool succeeded,) = attempt(stranger, address(submissions), value, call);
+        (bool succeeded,) = attempt(outsider, address(submissions), value, call);
         bool isLive = book.status == ProjectStatus.BASELINE || book.status == ProjectStatus.OPEN;
         bool isDue = isLive && (isExact(book.token) || uint256(pool) + budget == 0);
         if (succeeded && !isDue) blame(1, "a top-up that was not paid");
@@ -42,7 +42,7 @@ abstract contract OwnerActions is FeeBooks {
         }
         if (!chance(seed, 1, 8)) return;
         uint256 id = anyProject(seed);
-        tryClose(id, chance(seed, 2, 3) ? stranger : books[id].owner);
+        tryClose(id, chance(seed, 2, 3) ? outsider : books[id].owner);
     }
 
     function actWithdrawEscrow(uint256 seed) external counted("withdraw escrow") {
@@ -50,7 +50,7 @@ abstract contract OwnerActions is FeeBooks {
         for (uint256 other = 1; other <= projectTotal(); ++other) {
             if (books[other].status == ProjectStatus.CLOSED) id = other;
         }
-        tryWithdrawEscrow(id, chance(seed, 2, 3) ? stranger : books[id].owner);
+        tryWithdrawEscrow(id, chance(seed, 2, 3) ? outsider : books[id].owner);
     }
 
     function actMetadata(uint256 seed) external counted("metadata") {

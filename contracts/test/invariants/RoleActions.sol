@@ -58,7 +58,7 @@ abstract contract RoleActions is DisputeActions {
 
     function actUnpause(uint256 seed) external counted("unpause") {
         if (!administration.isPaused()) return;
-        address sender = chance(seed, 1, 4) ? stranger : guardian;
+        address sender = chance(seed, 1, 4) ? outsider : guardian;
         (bool succeeded,) = attempt(sender, address(administration), 0, abi.encodeCall(IAdministration.unpause, ()));
         if (succeeded != (sender == guardian)) blame(8, "ending a pause");
         if (succeeded) pausableFrom = clock + 7 days;
@@ -88,7 +88,7 @@ abstract contract RoleActions is DisputeActions {
         if (chance(seed, 2, 2) && clock < plan.readyAt) wait((plan.readyAt - clock + 11) / 12);
         bytes memory call =
             abi.encodeCall(Timelock(payable(timelock)).execute, (plan.target, 0, plan.data, "", plan.salt));
-        (bool succeeded,) = attempt(stranger, timelock, 0, call);
+        (bool succeeded,) = attempt(outsider, timelock, 0, call);
         bool isRipe = clock >= plan.readyAt && (plan.power != Power.EJECT || isIn(plan.seat));
         if (succeeded != isRipe) blame(5, "carrying out a delayed call");
         if (!succeeded && clock < plan.readyAt) return;
@@ -99,7 +99,7 @@ abstract contract RoleActions is DisputeActions {
 
     /// @dev An account without the role cannot make a privileged call.
     function actTrespass(uint256 seed) external counted("trespass") {
-        address sender = [stranger, projectOwner, signerOf[0], seats[0].owner, treasury][draw(seed, 1, 0, 4)];
+        address sender = [outsider, projectOwner, signerOf[0], seats[0].owner, treasury][draw(seed, 1, 0, 4)];
         (uint256 number, address target, bytes memory data) = forbidden(draw(seed, 2, 0, 15));
         (bool succeeded,) = attempt(sender, target, 0, data);
         if (succeeded) blame(number, "a call that needs a role");
@@ -182,15 +182,15 @@ abstract contract RoleActions is DisputeActions {
         (address market, address registry) = (address(submissions), address(governance));
         Nothing memory empty;
         if (kind == 0) return (7, registry, abi.encodeCall(IAvsGovernance.slashPerformer, (signerOf[1], 100, "x")));
-        if (kind == 1) return (1, registry, abi.encodeCall(IAvsGovernance.payFromPot, (stranger, 0)));
+        if (kind == 1) return (1, registry, abi.encodeCall(IAvsGovernance.payFromPot, (outsider, 0)));
         if (kind == 2) return (7, registry, abi.encodeCall(IAvsGovernance.eject, (signerOf[1])));
-        if (kind == 3) return (3, registry, abi.encodeCall(IAvsGovernance.admit, (stranger)));
-        if (kind == 4) return (3, registry, abi.encodeCall(IAvsGovernance.setLogic, (IAvsGovernanceLogic(stranger))));
+        if (kind == 3) return (3, registry, abi.encodeCall(IAvsGovernance.admit, (outsider)));
+        if (kind == 4) return (3, registry, abi.encodeCall(IAvsGovernance.setLogic, (IAvsGovernanceLogic(outsider))));
         if (kind == 5) return (3, market, abi.encodeCall(IModelSubmission.settle, (empty.verdict)));
         if (kind == 6) return (2, market, abi.encodeCall(IModelSubmission.expire, (1, books[1].head)));
         if (kind == 7) return (3, market, abi.encodeCall(IModelSubmission.resolve, (1, 1, true)));
-        if (kind == 8) return (1, market, abi.encodeCall(IModelSubmission.payOperator, (stranger, empty.shares)));
-        if (kind == 9) return (1, market, abi.encodeCall(IModelSubmission.setToken, (stranger, 1)));
+        if (kind == 8) return (1, market, abi.encodeCall(IModelSubmission.payOperator, (outsider, empty.shares)));
+        if (kind == 9) return (1, market, abi.encodeCall(IModelSubmission.setToken, (outsider, 1)));
         if (kind == 10) return (9, address(center), abi.encodeCall(IAttestationCenter.openTask, (empty.request)));
         if (kind == 11) {
             return (7, address(center), abi.encodeCall(IAttestationCenter.setParameters, (empty.parameters)));
@@ -198,6 +198,6 @@ abstract contract RoleActions is DisputeActions {
         if (kind == 12) return (8, address(administration), abi.encodeCall(IAdministration.pause, ()));
         if (kind == 13) return (3, address(avsLogic), abi.encodeCall(IAvsLogic.afterTaskSubmission, (empty.verdict)));
         if (kind == 14) return (2, address(avsLogic), abi.encodeCall(IAvsLogic.afterTaskExpiry, (1, books[1].head)));
-        return (1, address(avsLogic), abi.encodeCall(IAvsLogic.payOperator, (stranger, empty.shares)));
+        return (1, address(avsLogic), abi.encodeCall(IAvsLogic.payOperator, (outsider, empty.shares)));
     }
 }

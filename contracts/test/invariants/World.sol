@@ -131,7 +131,7 @@ abstract contract World is FlowTest {
     BurningReceiver internal burning;
     ReenteringReceiver internal reentering;
     address internal otherOwner = makeAddress("other owner");
-    address internal stranger = makeAddress("stranger");
+    address internal outsider = makeAddress("outsider");
     address internal informer = makeAddress("informer");
     address internal elsewhere = makeAddress("elsewhere");
     address internal proposer = makeAddress("proposer");
@@ -210,7 +210,7 @@ abstract contract World is FlowTest {
         burning = new BurningReceiver();
         reentering = new ReenteringReceiver(submissions, true);
         monies = [COIN, address(token)];
-        accounts = [treasury, projectOwner, otherOwner, contributor, stranger];
+        accounts = [treasury, projectOwner, otherOwner, contributor, outsider];
         accounts.push(address(refusing));
         accounts.push(address(burning));
         accounts.push(address(reentering));

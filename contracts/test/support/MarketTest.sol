@@ -100,7 +100,7 @@ abstract contract MarketTest is Test {
     address internal alice = makeAddress("alice");
     address internal bob = makeAddress("bob");
     address internal carol = makeAddress("carol");
-    address internal stranger = makeAddress("stranger");
+    address internal outsider = makeAddress("outsider");
     address internal performer = makeAddress("performer");
     address internal aggregator = makeAddress("aggregator");
     address internal attester = makeAddress("attester");
@@ -108,14 +108,14 @@ abstract contract MarketTest is Test {
 
     function setUp() public virtual {
         vm.roll(START);
-        accounts = [treasury, owner, alice, bob, carol, stranger, performer, aggregator, attester];
+        accounts = [treasury, owner, alice, bob, carol, outsider, performer, aggregator, attester];
         deployCenter();
         market = deployMarket(defaultLimits(), UNBONDING_BLOCKS);
         center.setPayees(performer, aggregator);
         token = new PlainToken();
         vm.prank(timelock);
         market.setToken(address(token), TOKEN_MIN_FEE);
-        address[5] memory payers = [owner, alice, bob, carol, stranger];
+        address[5] memory payers = [owner, alice, bob, carol, outsider];
         for (uint256 i = 0; i < payers.length; ++i) {
             fund(payers[i], token);
         }
@@ -146,13 +146,21 @@ abstract contract MarketTest is Test {
     }
 
     function deployMarket(IModelSubmission.Limits memory limits, uint64 unbonding) internal returns (ModelSubmission) {
-        IAvsGovernance governance = wireMarket(unbonding);
-        IAttestationCenter wired = IAttestationCenter(address(center));
+        return newMarket(wireMarket(unbonding), address(center), address(center), limits);
+    }
+
+    /// @dev Call the constructor and nothing else. Its other arguments are this contract's fields.
+    function newMarket(
+        IAvsGovernance governance,
+        address center_,
+        address avsLogic,
+        IModelSubmission.Limits memory limits
+    ) internal returns (ModelSubmission) {
         return new ModelSubmission(
             administration,
             governance,
-            wired,
-            address(center),
+            IAttestationCenter(center_),
+            avsLogic,
             treasury,
             holdout,
             desk,

@@ -22,7 +22,7 @@ contract AdministrationTest is Test {
     address private timelock = makeAddress("timelock");
     address private guardian = makeAddress("guardian");
     address private resolver = makeAddress("resolver");
-    address private stranger = makeAddress("stranger");
+    address private outsider = makeAddress("outsider");
     FakeAttestationCenter private center;
     Administration private administration;
 
@@ -57,29 +57,29 @@ contract AdministrationTest is Test {
         administration.requireRole(Roles.GUARDIAN, guardian);
         expectMissingRole(guardian, Roles.ADMISSION);
         administration.requireRole(Roles.ADMISSION, guardian);
-        expectMissingRole(stranger, Roles.GUARDIAN);
-        administration.requireRole(Roles.GUARDIAN, stranger);
+        expectMissingRole(outsider, Roles.GUARDIAN);
+        administration.requireRole(Roles.GUARDIAN, outsider);
     }
 
     function test_admin_can_grant_the_guardian_role() public {
         vm.prank(timelock);
-        administration.grantRole(Roles.GUARDIAN, stranger);
+        administration.grantRole(Roles.GUARDIAN, outsider);
         vm.prank(timelock);
         administration.revokeRole(Roles.GUARDIAN, guardian);
         expectMissingRole(guardian, Roles.GUARDIAN);
         vm.prank(guardian);
         administration.pause();
-        vm.prank(stranger);
+        vm.prank(outsider);
         administration.pause();
         assertTrue(administration.isPaused(), "paused");
     }
 
     function test_admin_can_grant_the_resolver_role() public {
         vm.startPrank(timelock);
-        administration.grantRole(Roles.RESOLVER, stranger);
+        administration.grantRole(Roles.RESOLVER, outsider);
         administration.revokeRole(Roles.RESOLVER, resolver);
         vm.stopPrank();
-        administration.requireRole(Roles.RESOLVER, stranger);
+        administration.requireRole(Roles.RESOLVER, outsider);
         expectMissingRole(resolver, Roles.RESOLVER);
         administration.requireRole(Roles.RESOLVER, resolver);
     }
@@ -106,7 +106,7 @@ contract AdministrationTest is Test {
     }
 
     function test_pause_reverts_for_non_guardians() public {
-        address[2] memory callers = [timelock, stranger];
+        address[2] memory callers = [timelock, outsider];
         for (uint256 i = 0; i < callers.length; ++i) {
             expectMissingRole(callers[i], Roles.GUARDIAN);
             vm.prank(callers[i]);
@@ -160,8 +160,8 @@ contract AdministrationTest is Test {
 
     function test_unpause_reverts_for_unauthorized_callers() public {
         pauseAt(START);
-        expectMissingRole(stranger, Roles.GUARDIAN);
-        vm.prank(stranger);
+        expectMissingRole(outsider, Roles.GUARDIAN);
+        vm.prank(outsider);
         administration.unpause();
         assertTrue(administration.isPaused(), "paused");
     }
@@ -185,11 +185,11 @@ contract AdministrationTest is Test {
     function test_admin_transfer_completes_when_accepted_after_the_delay() public {
         uint48 acceptableAt = START + TRANSFER_DELAY;
         vm.prank(timelock);
-        administration.beginDefaultAdminTransfer(stranger);
+        administration.beginDefaultAdminTransfer(outsider);
         assertEq(administration.defaultAdmin(), timelock);
 
         vm.warp(acceptableAt);
-        vm.prank(stranger);
+        vm.prank(outsider);
         vm.expectRevert(
             abi.encodeWithSelector(
                 IAccessControlDefaultAdminRules.AccessControlEnforcedDefaultAdminDelay.selector, acceptableAt
@@ -197,22 +197,22 @@ contract AdministrationTest is Test {
         );
         administration.acceptDefaultAdminTransfer();
         vm.warp(acceptableAt + 1);
-        vm.prank(stranger);
+        vm.prank(outsider);
         administration.acceptDefaultAdminTransfer();
-        assertEq(administration.defaultAdmin(), stranger);
+        assertEq(administration.defaultAdmin(), outsider);
 
         vm.warp(START + 30 days);
         pauseAt(START + 30 days);
         expectMissingRole(timelock, Roles.GUARDIAN); // no longer the admin
         vm.prank(timelock);
         administration.unpause();
-        unpauseAt(START + 31 days, stranger);
+        unpauseAt(START + 31 days, outsider);
         assertFalse(administration.isPaused(), "running");
     }
 
     function test_admin_is_unchanged_until_the_new_admin_accepts() public {
         vm.prank(timelock);
-        administration.beginDefaultAdminTransfer(stranger);
+        administration.beginDefaultAdminTransfer(outsider);
         vm.warp(START + 30 days);
         vm.prank(guardian);
         vm.expectRevert(
@@ -225,7 +225,7 @@ contract AdministrationTest is Test {
     function test_one_step_admin_transfer_is_rejected() public {
         vm.prank(timelock);
         vm.expectRevert(IAccessControlDefaultAdminRules.AccessControlEnforcedDefaultAdminRules.selector);
-        administration.grantRole(bytes32(0), stranger);
+        administration.grantRole(bytes32(0), outsider);
     }
 
     // ---- steps

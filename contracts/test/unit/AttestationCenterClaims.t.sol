@@ -147,7 +147,7 @@ contract AttestationCenterClaimsTest is CenterTest {
     function test_claim_reverts_for_a_non_operator() public {
         settleBy(1, ALL);
         vm.expectRevert(IAttestationCenter.NothingToClaim.selector);
-        center.claim(makeAddress("stranger"), 1);
+        center.claim(makeAddress("outsider"), 1);
         assertEq(market.payments().length, 0);
     }
 

@@ -171,7 +171,7 @@ contract AvsGovernanceRegistrationTest is GovernanceTest {
         governance.sealOperatorSet();
         skip(UNBONDING_BLOCKS);
         expectRegisterRefused(registration, reason);
-        vm.prank(makeAddress("stranger"));
+        vm.prank(makeAddress("outsider"));
         governance.releaseSlot(operatorOf(77));
         assertEq(governance.creditOf(ownerAt(77)), MIN_STAKE);
         register(128, STAKE);

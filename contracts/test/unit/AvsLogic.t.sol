@@ -19,19 +19,19 @@ contract AvsLogicTest is Test {
 
     function test_callers_other_than_the_attestation_center_are_rejected() public {
         Verdict memory verdict;
-        address stranger = makeAddress("stranger");
-        bytes memory refusal = abi.encodeWithSelector(IAvsLogic.NotAttestationCenter.selector, stranger);
-        vm.startPrank(stranger);
+        address outsider = makeAddress("outsider");
+        bytes memory refusal = abi.encodeWithSelector(IAvsLogic.NotAttestationCenter.selector, outsider);
+        vm.startPrank(outsider);
 
         vm.expectRevert(refusal);
         avsLogic.afterTaskSubmission(verdict);
         vm.expectRevert(refusal);
         avsLogic.afterTaskExpiry(9, 5);
         vm.expectRevert(refusal);
-        avsLogic.afterDispute(9, 5, stranger);
+        avsLogic.afterDispute(9, 5, outsider);
         vm.expectRevert(refusal);
         avsLogic.afterResolution(9, 5, true);
         vm.expectRevert(refusal);
-        avsLogic.payOperator(stranger, new FeeShare[](1));
+        avsLogic.payOperator(outsider, new FeeShare[](1));
     }
 }

@@ -245,7 +245,7 @@ contract GuaranteeClaimsTest is PrizeTest {
         assertEq(wealthOf(rival), FUNDS);
     }
 
-    /// @dev Attack: a payer understates the gain so that another claim ranks higher, or a stranger uses the signature.
+    /// @dev Attack: a payer understates the gain so that another claim ranks higher, or an outsider uses the signature.
     function test_claimFor_is_bound_to_the_signed_minimum_and_payer() public {
         (address author, bytes32 commitment) = goToRelayedClaim();
         bytes memory signature = signClaim(AUTHOR_KEY, commitment, FULL_GAIN, rival);

@@ -42,9 +42,9 @@ contract HoldoutOwnersTest is HoldoutTest {
 
     function test_createGatedProject_sets_any_gate_until_the_project_ends() public {
         vm.expectEmit(address(market));
-        emit IModelSubmission.GateNamed(1, stranger, OPEN_UNTIL);
-        createGated(defaultParams(), stranger);
-        assertEq(market.gateOf(projectId), stranger);
+        emit IModelSubmission.GateNamed(1, outsider, OPEN_UNTIL);
+        createGated(defaultParams(), outsider);
+        assertEq(market.gateOf(projectId), outsider);
         assertEq(market.getProject(projectId).owner, owner);
         assertEq(market.gateOf(openProject()), address(0));
         assertSolvent();
@@ -54,7 +54,7 @@ contract HoldoutOwnersTest is HoldoutTest {
         vm.expectRevert(IModelSubmission.ZeroAddress.selector);
         createGated(defaultParams(), address(0));
         vm.expectRevert(abi.encodeWithSelector(IModelSubmission.BadParameter.selector, "rewardRule"));
-        createGated(competitionParams(), stranger);
+        createGated(competitionParams(), outsider);
     }
 
     /// @dev Attack: an owner's gate demands an impossible gain, to get the model without paying.
@@ -171,7 +171,7 @@ contract HoldoutOwnersTest is HoldoutTest {
         vm.warp(DEADLINE + 45 days);
         vm.roll(OPEN_UNTIL);
         assertPhase(IHoldout.Phase.NO_WINNER);
-        closeBy(stranger, projectId);
+        closeBy(outsider, projectId);
         withdrawEscrowBy(owner, projectId);
         assertEq(creditOf(owner), MAX_REWARD + BUDGET - FEE);
     }
@@ -201,7 +201,7 @@ contract HoldoutOwnersTest is HoldoutTest {
         rankThree();
         enterAndReveal(alice);
         certifyGain(ALICE_GAIN);
-        disputeBy(stranger, projectId, 1);
+        disputeBy(outsider, projectId, 1);
         center.resolve(projectId, 1, true);
         holdout.settle(projectId);
         vm.expectRevert(abi.encodeWithSelector(IHoldout.ProjectUnderfunded.selector, projectId));

@@ -92,7 +92,7 @@ contract HoldoutPhasesTest is HoldoutTest {
 
     /// @dev With another gate, the market would not enforce claims and would accept direct commits.
     function test_open_reverts_for_a_project_without_this_gate() public {
-        createGated(defaultParams(), stranger);
+        createGated(defaultParams(), outsider);
         uint40[2] memory projects = [projectId, openProject()];
         for (uint256 i = 0; i < projects.length; ++i) {
             vm.expectRevert(abi.encodeWithSelector(IHoldout.WrongGate.selector, projects[i]));

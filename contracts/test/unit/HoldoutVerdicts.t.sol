@@ -51,7 +51,7 @@ contract HoldoutVerdictsTest is HoldoutTest {
     function test_claim_wins_after_a_failed_dispute() public {
         enterAndReveal(alice);
         certifyGain(ALICE_GAIN);
-        disputeBy(stranger, projectId, 1);
+        disputeBy(outsider, projectId, 1);
         center.resolve(projectId, 1, false);
         holdout.settle(projectId);
         assertPhase(IHoldout.Phase.WON);
@@ -97,7 +97,7 @@ contract HoldoutVerdictsTest is HoldoutTest {
     function test_overturned_verdict_fails_the_claim_and_the_next_claim_wins() public {
         enterAndReveal(alice);
         certifyGain(ALICE_GAIN);
-        disputeBy(stranger, projectId, 1);
+        disputeBy(outsider, projectId, 1);
         center.resolve(projectId, 1, true);
         vm.expectEmit(address(holdout));
         emit IHoldout.ClaimEnded(projectId, 1, alice, Outcome.IMPROVED, false, BOND);
@@ -113,7 +113,7 @@ contract HoldoutVerdictsTest is HoldoutTest {
     function test_forfeit_reverts_after_an_overturned_claim() public {
         enterAndReveal(alice);
         certifyGain(ALICE_GAIN);
-        disputeBy(stranger, projectId, 1);
+        disputeBy(outsider, projectId, 1);
         center.resolve(projectId, 1, true);
         holdout.settle(projectId);
         uint32 index = enter(bob);

@@ -120,7 +120,7 @@ contract ModelSubmissionAuthorsTest is MarketTest {
     function test_commitFor_limits_an_author_with_many_payers_to_one_accounts_slots() public {
         _enter(bob, author, AUTHOR_KEY, BETTER);
         _enter(carol, author, AUTHOR_KEY, BETTER);
-        _expectNoPlace(stranger, AUTHOR_KEY, MAX_PENDING_PER_ACCOUNT);
+        _expectNoPlace(outsider, AUTHOR_KEY, MAX_PENDING_PER_ACCOUNT);
     }
 
     /// @dev An owner must not shut anybody out.
@@ -173,7 +173,7 @@ contract ModelSubmissionAuthorsTest is MarketTest {
         );
         skipBlocks(1);
         vm.expectRevert(abi.encodeWithSelector(IModelSubmission.BadSignature.selector, author));
-        vm.prank(stranger);
+        vm.prank(outsider);
         market.revealFor(projectId, index, BETTER, SALT, signature);
     }
 
@@ -200,7 +200,7 @@ contract ModelSubmissionAuthorsTest is MarketTest {
         bytes32 commitment = commitmentOf(projectId, account, cid);
         bytes memory signature =
             signEcdsa(key, Digests.revealDigest(separatorOn(block.chainid, address(market)), commitment, index));
-        vm.prank(stranger);
+        vm.prank(outsider);
         market.revealFor(projectId, index, cid, SALT, signature);
     }
 

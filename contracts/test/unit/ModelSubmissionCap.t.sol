@@ -60,7 +60,7 @@ contract ModelSubmissionCapTest is MarketTest {
 
     function test_gates_and_competitions_refuse_the_rule() public {
         ProjectParams memory params = _capped();
-        address[2] memory gates = [stranger, address(holdout)];
+        address[2] memory gates = [outsider, address(holdout)];
         for (uint256 i = 0; i < gates.length; ++i) {
             vm.expectRevert(abi.encodeWithSelector(IModelSubmission.BadParameter.selector, "rewardRule"));
             vm.prank(owner);

@@ -29,11 +29,11 @@ contract ModelSubmissionClosingTest is MarketTest {
 
     function test_non_owner_can_close_a_project_only_from_openUntil() public {
         vm.roll(OPEN_UNTIL - 1);
-        vm.expectRevert(abi.encodeWithSelector(IModelSubmission.NotProjectOwner.selector, stranger));
-        closeBy(stranger, projectId);
+        vm.expectRevert(abi.encodeWithSelector(IModelSubmission.NotProjectOwner.selector, outsider));
+        closeBy(outsider, projectId);
 
         vm.roll(OPEN_UNTIL);
-        closeBy(stranger, projectId);
+        closeBy(outsider, projectId);
         assertStatus(projectId, ProjectStatus.CLOSED);
     }
 
@@ -117,21 +117,21 @@ contract ModelSubmissionClosingTest is MarketTest {
         withdrawEscrowBy(timelock, projectId); // no admin path reaches escrow
 
         vm.warp(free);
-        withdrawEscrowBy(stranger, projectId);
+        withdrawEscrowBy(outsider, projectId);
         assertEq(creditOf(owner), POOL + BUDGET - FEE);
-        assertEq(creditOf(stranger), 0);
+        assertEq(creditOf(outsider), 0);
         assertSolvent();
     }
 
     function test_owner_has_a_week_to_withdrawEscrow_after_a_non_owner_closes() public {
         vm.roll(OPEN_UNTIL);
-        closeBy(stranger, projectId);
+        closeBy(outsider, projectId);
         uint256 free = block.timestamp + GRACE;
         vm.warp(free - 1);
-        vm.expectRevert(abi.encodeWithSelector(IModelSubmission.NotProjectOwner.selector, stranger));
-        withdrawEscrowBy(stranger, projectId);
+        vm.expectRevert(abi.encodeWithSelector(IModelSubmission.NotProjectOwner.selector, outsider));
+        withdrawEscrowBy(outsider, projectId);
         vm.warp(free);
-        withdrawEscrowBy(stranger, projectId);
+        withdrawEscrowBy(outsider, projectId);
         assertEq(creditOf(owner), POOL + BUDGET - FEE);
     }
 
@@ -140,7 +140,7 @@ contract ModelSubmissionClosingTest is MarketTest {
         closeBy(owner, projectId);
         vm.warp(block.timestamp + GRACE);
         vm.expectRevert(abi.encodeWithSelector(IModelSubmission.SubmissionsPending.selector, projectId));
-        withdrawEscrowBy(stranger, projectId);
+        withdrawEscrowBy(outsider, projectId);
     }
 
     /// @dev A withheld reward is no longer the owner's.
@@ -209,10 +209,10 @@ contract ModelSubmissionClosingTest is MarketTest {
         submit(projectId, alice, BETTER);
         settleHead(projectId, Code.EVALUATOR_FAILED, 0, 0, 0);
         vm.roll(OPEN_UNTIL - 1);
-        vm.expectRevert(abi.encodeWithSelector(IModelSubmission.NotProjectOwner.selector, stranger));
-        closeBy(stranger, projectId);
+        vm.expectRevert(abi.encodeWithSelector(IModelSubmission.NotProjectOwner.selector, outsider));
+        closeBy(outsider, projectId);
         vm.roll(OPEN_UNTIL);
-        closeBy(stranger, projectId);
+        closeBy(outsider, projectId);
         assertStatus(projectId, ProjectStatus.CLOSED);
     }
 
@@ -226,7 +226,7 @@ contract ModelSubmissionClosingTest is MarketTest {
         market.advance(projectId, 9);
         assertFinal(projectId, waiting, Outcome.CANCELLED);
 
-        closeBy(stranger, projectId); // openUntil was moved to the first closing
+        closeBy(outsider, projectId); // openUntil was moved to the first closing
         withdrawEscrowBy(owner, projectId);
         assertEq(creditOf(owner), POOL + BUDGET - 2 * FEE);
     }

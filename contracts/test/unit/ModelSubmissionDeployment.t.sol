@@ -2,7 +2,6 @@
 pragma solidity ^0.8.30;
 
 import {ModelSubmission} from "../../src/ModelSubmission.sol";
-import {IAttestationCenter} from "../../src/interfaces/IAttestationCenter.sol";
 import {IAvsGovernance} from "../../src/interfaces/IAvsGovernance.sol";
 import {IModelSubmission} from "../../src/interfaces/IModelSubmission.sol";
 import {MarketTest} from "../support/MarketTest.sol";
@@ -11,21 +10,9 @@ import {MarketTest} from "../support/MarketTest.sol";
 contract ModelSubmissionDeploymentTest is MarketTest {
     function test_constructor_stores_its_arguments() public {
         IAvsGovernance governance = wireMarket(UNBONDING_BLOCKS);
-        IAttestationCenter wired = IAttestationCenter(address(center));
         vm.expectEmit();
         emit IModelSubmission.TokenChanged(COIN, COIN_MIN_FEE);
-        ModelSubmission deployed = new ModelSubmission(
-            administration,
-            governance,
-            wired,
-            address(center),
-            treasury,
-            holdout,
-            desk,
-            offerDesk,
-            defaultLimits(),
-            initialTokens
-        );
+        ModelSubmission deployed = newMarket(governance, address(center), address(center), defaultLimits());
 
         assertEq(address(deployed.administration()), address(administration));
         assertEq(deployed.avsLogic(), address(center));
@@ -40,20 +27,9 @@ contract ModelSubmissionDeploymentTest is MarketTest {
 
     function test_constructor_reverts_without_a_treasury() public {
         IAvsGovernance governance = wireMarket(UNBONDING_BLOCKS);
-        IAttestationCenter wired = IAttestationCenter(address(center));
+        treasury = address(0);
         vm.expectRevert(IModelSubmission.ZeroAddress.selector);
-        new ModelSubmission(
-            administration,
-            governance,
-            wired,
-            address(center),
-            address(0),
-            holdout,
-            desk,
-            offerDesk,
-            defaultLimits(),
-            initialTokens
-        );
+        newMarket(governance, address(center), address(center), defaultLimits());
     }
 
     function test_constructor_reverts_on_a_zero_limit() public {
@@ -113,19 +89,7 @@ contract ModelSubmissionDeploymentTest is MarketTest {
 
     function _expectBad(IModelSubmission.Limits memory limits, uint64 unbonding, string memory name) private {
         IAvsGovernance governance = wireMarket(unbonding);
-        IAttestationCenter wired = IAttestationCenter(address(center));
         vm.expectRevert(abi.encodeWithSelector(IModelSubmission.BadParameter.selector, name));
-        new ModelSubmission(
-            administration,
-            governance,
-            wired,
-            address(center),
-            treasury,
-            holdout,
-            desk,
-            offerDesk,
-            limits,
-            initialTokens
-        );
+        newMarket(governance, address(center), address(center), limits);
     }
 }

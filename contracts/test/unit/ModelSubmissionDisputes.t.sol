@@ -37,10 +37,10 @@ contract ModelSubmissionDisputesTest is MarketTest {
         vm.roll(UNTIL - 1);
         uint40 ruling = UNTIL - 1 + RESOLVE_BLOCKS;
         vm.expectEmit(address(market));
-        emit IModelSubmission.RewardDisputed(projectId, index, stranger, ruling);
-        disputeBy(stranger, projectId, index);
+        emit IModelSubmission.RewardDisputed(projectId, index, outsider, ruling);
+        disputeBy(outsider, projectId, index);
 
-        WithheldReward memory expected = WithheldReward(RewardStatus.DISPUTED, MAX_REWARD, ruling, 0, 0, stranger);
+        WithheldReward memory expected = WithheldReward(RewardStatus.DISPUTED, MAX_REWARD, ruling, 0, 0, outsider);
         assertEq(abi.encode(market.withheldReward(projectId, index)), abi.encode(expected));
         assertEq(address(market).balance, DISPUTE_BOND);
         assertSolvent();
@@ -71,19 +71,19 @@ contract ModelSubmissionDisputesTest is MarketTest {
         vm.roll(UNTIL);
         vm.deal(address(this), DISPUTE_BOND);
         vm.expectRevert(abi.encodeWithSelector(IModelSubmission.DisputeTooLate.selector, UNTIL));
-        center.dispute{value: DISPUTE_BOND}(projectId, index, stranger);
+        center.dispute{value: DISPUTE_BOND}(projectId, index, outsider);
     }
 
     function test_dispute_reverts_with_the_wrong_bond() public {
         vm.deal(address(this), 2 * DISPUTE_BOND);
         vm.expectRevert(abi.encodeWithSelector(Tokens.WrongValue.selector, DISPUTE_BOND - 1, DISPUTE_BOND));
-        center.dispute{value: DISPUTE_BOND - 1}(projectId, index, stranger);
+        center.dispute{value: DISPUTE_BOND - 1}(projectId, index, outsider);
         vm.expectRevert(abi.encodeWithSelector(Tokens.WrongValue.selector, DISPUTE_BOND + 1, DISPUTE_BOND));
-        center.dispute{value: DISPUTE_BOND + 1}(projectId, index, stranger);
+        center.dispute{value: DISPUTE_BOND + 1}(projectId, index, outsider);
     }
 
     function test_dispute_reverts_if_no_reward_is_withheld() public {
-        disputeBy(stranger, projectId, index);
+        disputeBy(outsider, projectId, index);
         _expectNothingToDispute(projectId, index); // disputed already
         market.release(_released(), 1);
         _expectNothingToDispute(projectId, 1);
@@ -95,14 +95,14 @@ contract ModelSubmissionDisputesTest is MarketTest {
     }
 
     function test_dispute_reverts_unless_called_by_avsLogic() public {
-        vm.expectRevert(abi.encodeWithSelector(IModelSubmission.NotAvsLogic.selector, stranger));
-        vm.prank(stranger);
-        market.dispute{value: DISPUTE_BOND}(projectId, index, stranger);
+        vm.expectRevert(abi.encodeWithSelector(IModelSubmission.NotAvsLogic.selector, outsider));
+        vm.prank(outsider);
+        market.dispute{value: DISPUTE_BOND}(projectId, index, outsider);
     }
 
     /// @dev No dispute blocks the queue.
     function test_open_dispute_does_not_block_other_submissions() public {
-        disputeBy(stranger, projectId, index);
+        disputeBy(outsider, projectId, index);
         uint32 next = submit(projectId, bob, "bafybob");
         settleMissed(projectId);
         assertFinal(projectId, next, Outcome.NOT_IMPROVED);
@@ -112,7 +112,7 @@ contract ModelSubmissionDisputesTest is MarketTest {
     // ---- upheld
 
     function test_upheld_verdict_gives_the_contributor_the_reward_and_bond() public {
-        disputeBy(stranger, projectId, index);
+        disputeBy(outsider, projectId, index);
         vm.roll(SETTLED + RESOLVE_BLOCKS - 1); // the last block of a ruling
         vm.expectEmit(address(market));
         emit IModelSubmission.RewardPaid(projectId, index, alice, MAX_REWARD);
@@ -120,11 +120,11 @@ contract ModelSubmissionDisputesTest is MarketTest {
         emit IModelSubmission.Credited(alice, address(token), MAX_REWARD);
         vm.expectEmit(address(market));
         emit IModelSubmission.Credited(alice, COIN, DISPUTE_BOND);
-        assertEq(center.resolve(projectId, index, false), stranger);
+        assertEq(center.resolve(projectId, index, false), outsider);
 
         assertEq(creditOf(alice), BOND + MAX_REWARD);
         assertEq(market.creditOf(alice, COIN), DISPUTE_BOND);
-        assertEq(market.creditOf(stranger, COIN), 0);
+        assertEq(market.creditOf(outsider, COIN), 0);
         assertEq(market.getProject(projectId).championIndex, index);
         assertFree(projectId, POOL - MAX_REWARD, BUDGET - 2 * FEE);
         _assertNothingWithheld();
@@ -133,7 +133,7 @@ contract ModelSubmissionDisputesTest is MarketTest {
 
     /// @dev An unresponsive resolver must not lock the funds.
     function test_verdict_stands_if_no_ruling_comes_in_time() public {
-        disputeBy(stranger, projectId, index);
+        disputeBy(outsider, projectId, index);
         vm.roll(SETTLED + RESOLVE_BLOCKS);
         vm.expectRevert(abi.encodeWithSelector(IModelSubmission.DisputeTooLate.selector, SETTLED + RESOLVE_BLOCKS));
         center.resolve(projectId, index, true);
@@ -142,7 +142,7 @@ contract ModelSubmissionDisputesTest is MarketTest {
 
         assertEq(creditOf(alice), BOND + MAX_REWARD);
         assertEq(market.creditOf(alice, COIN), DISPUTE_BOND);
-        assertEq(market.creditOf(stranger, COIN), 0);
+        assertEq(market.creditOf(outsider, COIN), 0);
         _assertNothingWithheld();
         assertSolvent();
     }
@@ -150,14 +150,14 @@ contract ModelSubmissionDisputesTest is MarketTest {
     // ---- overturned before a later task opened
 
     function test_overturn_returns_the_reward_to_the_pool_and_restores_the_champion() public {
-        disputeBy(stranger, projectId, index);
+        disputeBy(outsider, projectId, index);
         vm.expectEmit(address(market));
         emit IModelSubmission.RewardReturned(projectId, index, MAX_REWARD);
         vm.expectEmit(address(market));
-        emit IModelSubmission.Credited(stranger, COIN, DISPUTE_BOND);
+        emit IModelSubmission.Credited(outsider, COIN, DISPUTE_BOND);
         vm.expectEmit(address(market));
         emit IModelSubmission.ChampionRestored(projectId, 0);
-        assertEq(center.resolve(projectId, index, true), stranger);
+        assertEq(center.resolve(projectId, index, true), outsider);
 
         Project memory project = market.getProject(projectId);
         assertEq(project.championIndex, 0);
@@ -173,7 +173,7 @@ contract ModelSubmissionDisputesTest is MarketTest {
     function test_overturning_the_second_champion_restores_the_first() public {
         uint32 second = submit(projectId, bob, "bafybob");
         settleHead(projectId, Code.VALID, 15_000, 20_000, 4_000);
-        disputeBy(stranger, projectId, second);
+        disputeBy(outsider, projectId, second);
         center.resolve(projectId, second, true);
         Project memory project = market.getProject(projectId);
         assertEq(project.championIndex, index);
@@ -188,7 +188,7 @@ contract ModelSubmissionDisputesTest is MarketTest {
     /// @dev Only a commit or a reveal came later: no task was compared with the false champion.
     function test_project_continues_after_an_overturn_before_any_later_task() public {
         uint32 hidden = commit(projectId, bob, "bafybob");
-        disputeBy(stranger, projectId, index);
+        disputeBy(outsider, projectId, index);
         center.resolve(projectId, index, true);
         assertStatus(projectId, ProjectStatus.OPEN);
         skipBlocks(1);
@@ -205,7 +205,7 @@ contract ModelSubmissionDisputesTest is MarketTest {
         projectId = openProject(params);
         uint32 lie = submit(projectId, alice, BETTER);
         settleHead(projectId, Code.VALID, 0, 4_000, 4_000);
-        disputeBy(stranger, projectId, lie);
+        disputeBy(outsider, projectId, lie);
         center.resolve(projectId, lie, true);
         uint32 honest = submit(projectId, bob, "bafybob");
         settleHead(projectId, Code.VALID, 0, 4_000, 4_000);
@@ -217,7 +217,7 @@ contract ModelSubmissionDisputesTest is MarketTest {
 
     function test_overturn_during_a_running_task_suspends_the_project() public {
         uint32 running = submit(projectId, bob, "bafybob");
-        disputeBy(stranger, projectId, index);
+        disputeBy(outsider, projectId, index);
         vm.expectEmit(address(market));
         emit IModelSubmission.ProjectSuspended(projectId);
         center.resolve(projectId, index, true);
@@ -238,7 +238,7 @@ contract ModelSubmissionDisputesTest is MarketTest {
 
     function test_task_running_during_an_overturn_is_cancelled_on_expiry() public {
         uint32 running = submit(projectId, bob, "bafybob");
-        disputeBy(stranger, projectId, index);
+        disputeBy(outsider, projectId, index);
         center.resolve(projectId, index, true);
         expireHead(projectId);
         assertEq(market.advance(projectId, 9), 1);
@@ -252,7 +252,7 @@ contract ModelSubmissionDisputesTest is MarketTest {
         uint32 running = submit(projectId, bob, "bafybob");
         expireHead(projectId);
         market.advance(projectId, 1);
-        disputeBy(stranger, projectId, index);
+        disputeBy(outsider, projectId, index);
         center.resolve(projectId, index, true);
         settleHead(projectId, Code.UNFINISHED, 0, 0, 0);
         assertFinal(projectId, running, Outcome.EXPIRED);
@@ -263,7 +263,7 @@ contract ModelSubmissionDisputesTest is MarketTest {
     function test_overturn_after_a_later_promotion_suspends_the_project() public {
         uint32 later = submit(projectId, bob, "bafybob");
         settleHead(projectId, Code.VALID, 15_000, 20_000, 4_000);
-        disputeBy(stranger, projectId, index);
+        disputeBy(outsider, projectId, index);
         center.resolve(projectId, index, true);
         Project memory project = market.getProject(projectId);
         assertStatus(projectId, ProjectStatus.SUSPENDED);
@@ -281,8 +281,8 @@ contract ModelSubmissionDisputesTest is MarketTest {
     function test_second_overturn_does_not_restore_the_first_overturned_champion() public {
         uint32 second = submit(projectId, bob, "bafybob");
         settleImproved(projectId);
-        disputeBy(stranger, projectId, index);
-        disputeBy(stranger, projectId, second);
+        disputeBy(outsider, projectId, index);
+        disputeBy(outsider, projectId, second);
         center.resolve(projectId, index, true);
         center.resolve(projectId, second, true);
         assertStatus(projectId, ProjectStatus.SUSPENDED);
@@ -294,7 +294,7 @@ contract ModelSubmissionDisputesTest is MarketTest {
     function test_suspended_project_stays_suspended_after_an_overturn() public {
         submit(projectId, bob, "bafybob");
         settleHead(projectId, Code.EVALUATOR_FAILED, 0, 0, 0);
-        disputeBy(stranger, projectId, index);
+        disputeBy(outsider, projectId, index);
         vm.recordLogs();
         center.resolve(projectId, index, true);
         assertEq(vm.getRecordedLogs().length, 2); // RewardReturned, Credited
@@ -308,7 +308,7 @@ contract ModelSubmissionDisputesTest is MarketTest {
     function test_reward_overturned_after_withdrawEscrow_can_still_be_withdrawn() public {
         closeBy(owner, projectId);
         withdrawEscrowBy(owner, projectId);
-        disputeBy(stranger, projectId, index);
+        disputeBy(outsider, projectId, index);
         center.resolve(projectId, index, true);
         assertStatus(projectId, ProjectStatus.CLOSED);
         assertFree(projectId, MAX_REWARD, 0);
@@ -322,10 +322,10 @@ contract ModelSubmissionDisputesTest is MarketTest {
         settleMissed(projectId);
         closeBy(owner, projectId);
         withdrawEscrowBy(owner, projectId);
-        disputeBy(stranger, projectId, index);
+        disputeBy(outsider, projectId, index);
         center.resolve(projectId, index, true);
         assertStatus(projectId, ProjectStatus.SUSPENDED);
-        closeBy(stranger, projectId);
+        closeBy(outsider, projectId);
         withdrawEscrowBy(owner, projectId);
         assertEq(creditOf(owner), POOL + BUDGET - 2 * FEE);
         assertSolvent();
@@ -335,23 +335,23 @@ contract ModelSubmissionDisputesTest is MarketTest {
 
     function test_resolve_reverts_without_a_dispute() public {
         _expectNotDisputed(index); // withheld only
-        disputeBy(stranger, projectId, index);
+        disputeBy(outsider, projectId, index);
         center.resolve(projectId, index, true);
         _expectNotDisputed(index);
         _expectNotDisputed(9);
     }
 
     function test_resolve_reverts_if_the_verdict_was_already_upheld() public {
-        disputeBy(stranger, projectId, index);
+        disputeBy(outsider, projectId, index);
         center.resolve(projectId, index, false);
         _expectNotDisputed(index);
         _expectNothingToDispute(projectId, index);
     }
 
     function test_resolve_reverts_unless_called_by_avsLogic() public {
-        disputeBy(stranger, projectId, index);
-        vm.expectRevert(abi.encodeWithSelector(IModelSubmission.NotAvsLogic.selector, stranger));
-        vm.prank(stranger);
+        disputeBy(outsider, projectId, index);
+        vm.expectRevert(abi.encodeWithSelector(IModelSubmission.NotAvsLogic.selector, outsider));
+        vm.prank(outsider);
         market.resolve(projectId, index, true);
     }
 

@@ -113,7 +113,7 @@ contract ModelSubmissionExtensionsTest is MarketTest {
         market.extend{value: 2 * FEE}(projectId, index, 2);
         _expireAndAdvance();
         _expireAndAdvance();
-        disputeBy(stranger, projectId, lie);
+        disputeBy(outsider, projectId, lie);
         center.resolve(projectId, lie, true);
         expireHead(projectId);
         assertFinal(projectId, index, Outcome.EXPIRED);

@@ -199,7 +199,7 @@ contract ModelSubmissionGateTest is MarketTest {
     function test_reveal_reverts_if_the_gate_has_no_code() public {
         projectId = createProject(defaultParams());
         vm.prank(owner);
-        market.setGate(projectId, stranger, UNTIL);
+        market.setGate(projectId, outsider, UNTIL);
         settleHead(projectId, Code.VALID, 0, 0, 0);
         uint32 index = commit(projectId, alice, BETTER);
         skipBlocks(1);

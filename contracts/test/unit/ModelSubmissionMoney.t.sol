@@ -18,13 +18,13 @@ contract ModelSubmissionMoneyTest is MarketTest {
 
     function test_withdraw_pays_the_credit_once_to_the_chosen_recipient() public {
         _earn(alice);
-        uint256 before = stranger.balance;
+        uint256 before = outsider.balance;
         vm.expectEmit(address(market));
-        emit IModelSubmission.Withdrawn(alice, COIN, stranger, EARNED);
+        emit IModelSubmission.Withdrawn(alice, COIN, outsider, EARNED);
         vm.prank(alice);
-        assertEq(market.withdraw(COIN, stranger), EARNED);
+        assertEq(market.withdraw(COIN, outsider), EARNED);
 
-        assertEq(stranger.balance - before, EARNED);
+        assertEq(outsider.balance - before, EARNED);
         assertEq(creditOf(alice), 0);
         assertSolvent();
         vm.expectRevert(IModelSubmission.NothingToWithdraw.selector);
@@ -44,14 +44,14 @@ contract ModelSubmissionMoneyTest is MarketTest {
         uint256 before = alice.balance;
         vm.expectEmit(address(market));
         emit IModelSubmission.Withdrawn(alice, COIN, alice, EARNED);
-        vm.prank(stranger);
+        vm.prank(outsider);
         assertEq(market.withdrawFor(alice, COIN), EARNED);
         assertEq(alice.balance - before, EARNED);
         assertEq(creditOf(alice), 0);
         assertSolvent();
 
         vm.expectRevert(IModelSubmission.NothingToWithdraw.selector);
-        vm.prank(stranger);
+        vm.prank(outsider);
         market.withdrawFor(alice, COIN);
     }
 
@@ -69,7 +69,7 @@ contract ModelSubmissionMoneyTest is MarketTest {
         assertEq(creditOf(address(receiver)), EARNED);
         assertSolvent();
 
-        receiver.withdraw(market, stranger);
+        receiver.withdraw(market, outsider);
         assertEq(creditOf(address(receiver)), 0);
         assertSolvent();
     }
@@ -95,7 +95,7 @@ contract ModelSubmissionMoneyTest is MarketTest {
     }
 
     function test_plain_eth_transfer_is_rejected() public {
-        vm.prank(stranger);
+        vm.prank(outsider);
         (bool accepted,) = address(market).call{value: 1}("");
         assertFalse(accepted, "a plain transfer would belong to no account");
     }
@@ -164,12 +164,12 @@ contract ModelSubmissionMoneyTest is MarketTest {
         CallingToken callback = new CallingToken();
         _allow(address(callback));
         fund(owner, callback);
-        fund(stranger, callback);
+        fund(outsider, callback);
         asset = address(callback);
         uint40 projectId = openProject();
 
         bytes[12] memory toMarket = [
-            abi.encodeCall(market.withdraw, (COIN, stranger)),
+            abi.encodeCall(market.withdraw, (COIN, outsider)),
             abi.encodeCall(market.withdrawFor, (performer, COIN)),
             abi.encodeCall(market.topUp, (inCoin, 0, 0)),
             abi.encodeCall(market.commit, (inCoin, 0)),
@@ -188,7 +188,7 @@ contract ModelSubmissionMoneyTest is MarketTest {
         bytes[5] memory toCenter = [
             abi.encodeCall(center.settle, (verdictOf(inCoin, Code.VALID, 0, 5_000, 4_000))),
             abi.encodeCall(center.expire, (inCoin, 1)),
-            abi.encodeCall(center.dispute, (inCoin, 1, stranger)),
+            abi.encodeCall(center.dispute, (inCoin, 1, outsider)),
             abi.encodeCall(center.resolve, (inCoin, 1, true)),
             abi.encodeCall(center.payOperator, (attester, new FeeShare[](0)))
         ];
@@ -212,7 +212,7 @@ contract ModelSubmissionMoneyTest is MarketTest {
         market.advance(projectId, 1);
         center.setMood(FakeAttestationCenter.Mood.REFUSING); // too few operators are left for alice's second task
         waitOutHead(projectId);
-        vm.startPrank(stranger);
+        vm.startPrank(outsider);
         market.advance(projectId, 9);
         vm.roll(OPEN_UNTIL);
         market.closeProject(projectId);
@@ -246,7 +246,7 @@ contract ModelSubmissionMoneyTest is MarketTest {
 
     function _expectRefusedWithin(CallingToken callback, uint40 projectId, address target, bytes memory call) private {
         callback.callOnTransfer(target, call);
-        vm.prank(stranger);
+        vm.prank(outsider);
         market.topUp(projectId, 1, 0);
         callback.callOnTransfer(address(0), "");
         assertFalse(callback.hasSucceeded(), "the market was entered twice");

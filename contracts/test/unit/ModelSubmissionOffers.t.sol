@@ -92,12 +92,12 @@ contract ModelSubmissionOffersTest is MarketTest {
 
     function test_project_with_a_gate_takes_no_offers_but_one_with_a_sponsor_does() public {
         vm.prank(owner);
-        market.setSponsor(id, stranger, 3);
+        market.setSponsor(id, outsider, 3);
         assertStatus(id, submitSealed(id, alice, 0), SubmissionStatus.EVALUATING);
 
         id = createProject(defaultParams());
         vm.prank(owner);
-        market.setGate(id, stranger, OPEN_UNTIL);
+        market.setGate(id, outsider, OPEN_UNTIL);
         settleHead(id, Code.VALID, 0, 0, 0);
         uint32 index = commit(id, alice, BETTER);
         vm.expectRevert(abi.encodeWithSelector(IModelSubmission.NotSealed.selector, id));
@@ -256,7 +256,7 @@ contract ModelSubmissionOffersTest is MarketTest {
     // ---- timeouts
 
     function test_absent_contributors_time_out_together() public {
-        address[3] memory absent = [alice, bob, stranger];
+        address[3] memory absent = [alice, bob, outsider];
         for (uint256 i = 0; i < absent.length; ++i) {
             commit(id, absent[i], BETTER);
         }

@@ -334,8 +334,8 @@ contract ModelSubmissionOpeningsTest is MarketTest {
 
     function test_expire_reverts_unless_called_by_avsLogic() public {
         uint32 index = submit(projectId, alice, BETTER);
-        vm.expectRevert(abi.encodeWithSelector(IModelSubmission.NotAvsLogic.selector, stranger));
-        vm.prank(stranger);
+        vm.expectRevert(abi.encodeWithSelector(IModelSubmission.NotAvsLogic.selector, outsider));
+        vm.prank(outsider);
         market.expire(projectId, index);
     }
 

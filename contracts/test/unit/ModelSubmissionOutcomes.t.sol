@@ -96,7 +96,7 @@ contract ModelSubmissionOutcomesTest is MarketTest {
         emit IModelSubmission.BondSlashed(projectId, index, FEE);
         vm.expectEmit(address(market));
         emit IModelSubmission.Credited(treasury, COIN, FEE);
-        vm.prank(stranger);
+        vm.prank(outsider);
         market.advance(projectId, 1);
     }
 
@@ -140,7 +140,7 @@ contract ModelSubmissionOutcomesTest is MarketTest {
 
     function test_payOperator_credits_the_sum_of_all_roles_at_once() public {
         submit(projectId, alice, BETTER);
-        center.setPayees(stranger, stranger); // so that the operator itself claims
+        center.setPayees(outsider, outsider); // so that the operator itself claims
         settleMissed(projectId);
         FeeShare[] memory shares = new FeeShare[](1);
         shares[0] = FeeShare(projectId, true, true, type(uint32).max, 30, TOTAL);
@@ -177,9 +177,9 @@ contract ModelSubmissionOutcomesTest is MarketTest {
     }
 
     function test_payOperator_reverts_unless_called_by_avsLogic() public {
-        vm.expectRevert(abi.encodeWithSelector(IModelSubmission.NotAvsLogic.selector, stranger));
-        vm.prank(stranger);
-        market.payOperator(stranger, new FeeShare[](0));
+        vm.expectRevert(abi.encodeWithSelector(IModelSubmission.NotAvsLogic.selector, outsider));
+        vm.prank(outsider);
+        market.payOperator(outsider, new FeeShare[](0));
     }
 
     // ---- guards

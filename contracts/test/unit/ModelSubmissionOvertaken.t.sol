@@ -61,7 +61,7 @@ contract ModelSubmissionOvertakenTest is MarketTest {
         settleImproved(projectId);
         uint32 index = commit(projectId, carol, BETTER);
         assertFalse(market.isOvertaken(projectId, index), "overtaken");
-        disputeBy(stranger, projectId, BOBS);
+        disputeBy(outsider, projectId, BOBS);
         center.resolve(projectId, BOBS, true);
         assertTrue(market.isOvertaken(projectId, index), "overtaken");
     }

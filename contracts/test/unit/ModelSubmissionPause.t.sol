@@ -119,10 +119,10 @@ contract ModelSubmissionPauseTest is MarketTest {
         uint32 index = submit(projectId, alice, BETTER);
         pause();
         settleImproved(projectId);
-        disputeBy(stranger, projectId, index);
+        disputeBy(outsider, projectId, index);
         center.resolve(projectId, index, true);
         payAttester(attester, projectId, true, TOTAL);
-        vm.prank(stranger);
+        vm.prank(outsider);
         market.topUp{value: 3}(projectId, 1, 2);
         vm.prank(owner);
         market.setMetadata(projectId, "bafynew");
@@ -135,7 +135,7 @@ contract ModelSubmissionPauseTest is MarketTest {
         vm.prank(owner);
         assertEq(market.withdraw(COIN, owner), POOL + BUDGET - 2 * FEE + 3);
         assertEq(market.withdrawFor(alice, COIN), BOND);
-        assertEq(market.withdrawFor(stranger, COIN), DISPUTE_BOND);
+        assertEq(market.withdrawFor(outsider, COIN), DISPUTE_BOND);
         assertEq(market.withdrawFor(attester, COIN), ATTESTERS_FEE);
         assertEq(market.minFeeOf(address(token)), 9);
         assertSolvent();

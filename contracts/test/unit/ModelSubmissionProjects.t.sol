@@ -264,7 +264,7 @@ contract ModelSubmissionProjectsTest is MarketTest {
         uint40 projectId = openProject();
         vm.expectEmit(address(market));
         emit IModelSubmission.ToppedUp(projectId, 7, 11);
-        vm.prank(stranger);
+        vm.prank(outsider);
         market.topUp{value: 18}(projectId, 7, 11);
         assertFree(projectId, POOL + 7, BUDGET - FEE + 11);
         assertSolvent();
@@ -272,7 +272,7 @@ contract ModelSubmissionProjectsTest is MarketTest {
 
     function test_topUp_during_the_baseline_is_refunded_with_the_rest() public {
         uint40 projectId = createProject(defaultParams());
-        vm.prank(stranger);
+        vm.prank(outsider);
         market.topUp{value: 18}(projectId, 7, 11);
         settleHead(projectId, Code.INVALID, 0, 0, 0);
         assertEq(coinOf(owner), POOL + BUDGET + 18 - FEE);
@@ -299,7 +299,7 @@ contract ModelSubmissionProjectsTest is MarketTest {
         uint32 index = submit(projectId, alice, BETTER);
         settleImproved(projectId);
         fillPool(projectId, type(uint96).max - POOL);
-        disputeBy(stranger, projectId, index);
+        disputeBy(outsider, projectId, index);
         center.resolve(projectId, index, true);
         assertEq(market.getProject(projectId).poolFree, type(uint96).max);
         assertSolvent();
@@ -311,7 +311,7 @@ contract ModelSubmissionProjectsTest is MarketTest {
         uint40 projectId = openProject();
         submit(projectId, alice, BETTER);
         uint96 most = type(uint96).max / 2 - (BUDGET - FEE);
-        vm.startPrank(stranger);
+        vm.startPrank(outsider);
         vm.expectRevert(abi.encodeWithSelector(IModelSubmission.BadParameter.selector, "budget"));
         market.topUp(projectId, 0, most + 1);
         market.topUp(projectId, 0, most);
@@ -322,7 +322,7 @@ contract ModelSubmissionProjectsTest is MarketTest {
 
     function test_topUp_reverts_on_a_wrong_eth_amount() public {
         uint40 projectId = openProject();
-        vm.startPrank(stranger);
+        vm.startPrank(outsider);
         vm.expectRevert(abi.encodeWithSelector(Tokens.WrongValue.selector, 17, 18));
         market.topUp{value: 17}(projectId, 7, 11);
         vm.expectRevert(abi.encodeWithSelector(Tokens.WrongValue.selector, 19, 18));
@@ -341,7 +341,7 @@ contract ModelSubmissionProjectsTest is MarketTest {
         uint40[3] memory ids = [cancelled, suspended, closed];
         for (uint256 i = 0; i < ids.length; ++i) {
             vm.expectRevert(abi.encodeWithSelector(IModelSubmission.ProjectNotOpen.selector, ids[i]));
-            vm.prank(stranger);
+            vm.prank(outsider);
             market.topUp{value: 18}(ids[i], 7, 11);
         }
     }
@@ -402,12 +402,12 @@ contract ModelSubmissionProjectsTest is MarketTest {
 
     function useToken() private {
         asset = address(token);
-        token.mint(stranger, type(uint128).max);
+        token.mint(outsider, type(uint128).max);
     }
 
     /// @dev Check that `most` is the largest pool that can be added, then add it.
     function fillPool(uint40 projectId, uint96 most) private {
-        vm.startPrank(stranger);
+        vm.startPrank(outsider);
         vm.expectRevert(abi.encodeWithSelector(IModelSubmission.BadParameter.selector, "pool"));
         market.topUp(projectId, most + 1, 0);
         market.topUp(projectId, most, 0);

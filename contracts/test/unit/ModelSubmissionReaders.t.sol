@@ -19,7 +19,7 @@ contract ModelSubmissionReadersTest is MarketTest {
         assertEq(market.coveredEntries(id), 2); // the baseline cost one fee
         submit(id, alice, BETTER);
         assertEq(market.coveredEntries(id), 1);
-        vm.prank(stranger);
+        vm.prank(outsider);
         market.topUp{value: 5 * FEE}(id, 0, 5 * FEE);
         assertEq(market.coveredEntries(id), 2);
     }

@@ -124,7 +124,7 @@ contract ModelSubmissionRewardsTest is MarketTest {
         emit IModelSubmission.RewardPaid(projectId, index, alice, MAX_REWARD);
         vm.expectEmit(address(market));
         emit IModelSubmission.Credited(alice, COIN, MAX_REWARD);
-        vm.prank(stranger);
+        vm.prank(outsider);
         market.release(projectId, index);
         assertEq(creditOf(alice), BOND + MAX_REWARD);
         WithheldReward memory nothing;

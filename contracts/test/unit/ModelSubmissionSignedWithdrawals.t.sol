@@ -39,7 +39,7 @@ contract ModelSubmissionSignedWithdrawalsTest is MarketTest {
 
     function test_signature_binds_the_token_the_recipient_the_expiry_and_the_chain() public {
         expectBadSignature(COIN, wallet, EXPIRY);
-        expectBadSignature(asset, stranger, EXPIRY);
+        expectBadSignature(asset, outsider, EXPIRY);
         expectBadSignature(asset, wallet, EXPIRY + 1);
         bytes memory signature = sign(0);
         vm.chainId(5);

@@ -89,16 +89,16 @@ contract ModelSubmissionTokensTest is MarketTest {
 
     /// @dev An unknown token must not be mistaken for ETH, whose token number is 0.
     function test_createProject_reverts_on_an_unknown_token() public {
-        ProjectParams memory params = _paramsIn(stranger);
-        assertEq(market.minFeeOf(stranger), 0);
-        vm.expectRevert(abi.encodeWithSelector(IModelSubmission.TokenNotAllowed.selector, stranger));
+        ProjectParams memory params = _paramsIn(outsider);
+        assertEq(market.minFeeOf(outsider), 0);
+        vm.expectRevert(abi.encodeWithSelector(IModelSubmission.TokenNotAllowed.selector, outsider));
         market.createProject(params);
     }
 
     function test_token_added_with_a_zero_minimum_fee_is_not_allowed() public {
-        _setToken(stranger, 0);
-        ProjectParams memory params = _paramsIn(stranger);
-        vm.expectRevert(abi.encodeWithSelector(IModelSubmission.TokenNotAllowed.selector, stranger));
+        _setToken(outsider, 0);
+        ProjectParams memory params = _paramsIn(outsider);
+        vm.expectRevert(abi.encodeWithSelector(IModelSubmission.TokenNotAllowed.selector, outsider));
         market.createProject(params);
     }
 

@@ -10,7 +10,6 @@ import {ProjectDesk} from "../../src/ProjectDesk.sol";
 import {IAdministration} from "../../src/interfaces/IAdministration.sol";
 import {IAttestationCenter} from "../../src/interfaces/IAttestationCenter.sol";
 import {IAvsGovernance} from "../../src/interfaces/IAvsGovernance.sol";
-import {IHoldout} from "../../src/interfaces/IHoldout.sol";
 import {IModelSubmission} from "../../src/interfaces/IModelSubmission.sol";
 import {FakeAttestationCenter, FakeGovernance} from "../support/FakeAttestationCenter.sol";
 import {MarketTest} from "../support/MarketTest.sol";
@@ -42,75 +41,21 @@ contract WiringTest is MarketTest {
         center.wire(market, administration, _governance(), treasury);
         IModelSubmission.Limits memory limits = defaultLimits();
         limits.firstProject = 2 ** 32;
-        new ModelSubmission(
-            administration,
-            _governance(),
-            _center(),
-            address(avsLogic),
-            treasury,
-            holdout,
-            desk,
-            offerDesk,
-            limits,
-            initialTokens
-        );
+        newMarket(_governance(), address(center), address(avsLogic), limits);
     }
 
     // ---- no code
 
     function test_constructor_reverts_on_an_address_without_code() public {
-        _expectNotDeployed("administration");
-        new ModelSubmission(
-            IAdministration(nobody),
-            _governance(),
-            _center(),
-            address(avsLogic),
-            treasury,
-            holdout,
-            desk,
-            offerDesk,
-            defaultLimits(),
-            initialTokens
-        );
         _expectNotDeployed("governance");
-        new ModelSubmission(
-            administration,
-            IAvsGovernance(nobody),
-            _center(),
-            address(avsLogic),
-            treasury,
-            holdout,
-            desk,
-            offerDesk,
-            defaultLimits(),
-            initialTokens
-        );
+        newMarket(IAvsGovernance(nobody), address(center), address(avsLogic), defaultLimits());
         _expectNotDeployed("attestationCenter");
-        new ModelSubmission(
-            administration,
-            _governance(),
-            IAttestationCenter(nobody),
-            address(avsLogic),
-            treasury,
-            holdout,
-            desk,
-            offerDesk,
-            defaultLimits(),
-            initialTokens
-        );
+        newMarket(_governance(), nobody, address(avsLogic), defaultLimits());
         _expectNotDeployed("avsLogic");
-        new ModelSubmission(
-            administration,
-            _governance(),
-            _center(),
-            nobody,
-            treasury,
-            holdout,
-            desk,
-            offerDesk,
-            defaultLimits(),
-            initialTokens
-        );
+        newMarket(_governance(), address(center), nobody, defaultLimits());
+        administration = Administration(nobody);
+        _expectNotDeployed("administration");
+        _deploy();
     }
 
     // ---- Administration
@@ -178,19 +123,9 @@ contract WiringTest is MarketTest {
     // ---- Holdout
 
     function test_constructor_reverts_if_the_holdout_has_no_code() public {
+        holdout = Holdout(payable(nobody));
         _expectNotDeployed("holdout");
-        new ModelSubmission(
-            administration,
-            _governance(),
-            _center(),
-            address(avsLogic),
-            treasury,
-            IHoldout(nobody),
-            desk,
-            offerDesk,
-            defaultLimits(),
-            initialTokens
-        );
+        _deploy();
     }
 
     function test_constructor_reverts_if_the_holdout_references_another_market() public {
@@ -246,18 +181,7 @@ contract WiringTest is MarketTest {
     // ---- arrange
 
     function _deploy() private returns (ModelSubmission) {
-        return new ModelSubmission(
-            administration,
-            _governance(),
-            _center(),
-            address(avsLogic),
-            treasury,
-            holdout,
-            desk,
-            offerDesk,
-            defaultLimits(),
-            initialTokens
-        );
+        return newMarket(_governance(), address(center), address(avsLogic), defaultLimits());
     }
 
     /// @dev Wire to the address that comes next after this test deployed another contract.

@@ -2,7 +2,7 @@
 
 The comparison is the owner's own evaluator and module in plain torch, on one thread and for as many rounds. The
 operator's time covers the parent, the model's worker, the fork server and its children. Neither side includes the start
-of Python. The two take turns, and the median counts.
+of Python. The two take turns, and the median counts. To measure only some examples, name them.
 """
 
 import asyncio
@@ -55,7 +55,8 @@ async def compare(source: Path, folder: Path, module: torch.nn.Module) -> str:
             await scorer.score(job)
             ours.append(read_cpu_seconds() - started)
     size = f"{rounds} × {profile.calls:,} × {declared.samples:,}"
-    return f"| `{source.name}` | {size} | {median(theirs):.2f} s | {median(ours):.2f} s |"
+    peer, operator = median(theirs), median(ours)
+    return f"| `{source.name}` | {size} | {peer:.2f} s | {operator:.2f} s | {operator / peer:.1f} |"
 
 
 def measure_torch(evaluator: dict[str, Any], module: torch.nn.Module, runs: int, samples: int) -> float:
@@ -85,7 +86,7 @@ def read_cpu_seconds() -> float:
 
 def iter_sources(scratch: Path) -> Iterator[Path]:
     """Yield the examples' folders, and a copy of the pendulum's with longer episodes."""
-    yield from (EXAMPLES / name for name in ("burgers", "decoder", "pendulum"))
+    yield from (EXAMPLES / name for name in ("burgers", "decoder", "heating", "pendulum"))
     file = shutil.copytree(EXAMPLES / "pendulum", scratch / "pendulum-500") / "evaluator.py"
     file.write_text(file.read_text() + "STEPS = CALLS = 500\n")
     yield file.parent
@@ -101,14 +102,18 @@ def create_project(source: Path, folder: Path) -> Any:
 
 def main() -> None:
     torch.set_num_threads(1)
-    print("| example | rounds × calls × samples | torch | operator |\n| --- | --- | --- | --- |")
+    print("| example | rounds × calls × samples | torch | operator | ratio |\n| --- | --- | --- | --- | --- |")
     with TemporaryDirectory() as scratch:
         for source in iter_sources(Path(scratch)):
-            folder = Path(scratch, f"{source.name}-project")
-            print(asyncio.run(compare(source, folder, create_project(source, folder))), flush=True)
-    heating = EXAMPLES / "heating"
-    files = load_project(heating).artefacts
-    print(asyncio.run(compare(heating, heating, zarathustra.to_torch(files.architecture, files.parameters))))
+            if sys.argv[1:] and source.name not in sys.argv[1:]:
+                continue
+            if (source / "create.py").exists():
+                folder = Path(scratch, f"{source.name}-project")
+                module = create_project(source, folder)
+            else:  # the example is a project already
+                folder, files = source, load_project(source).artefacts
+                module = zarathustra.to_torch(files.architecture, files.parameters)
+            print(asyncio.run(compare(source, folder, module)), flush=True)
 
 
 if __name__ == "__main__":

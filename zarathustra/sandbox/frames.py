@@ -5,6 +5,8 @@
     greeting   a response with one JSON object, sent once as soon as the worker is sandboxed;
                {"message": "the cause"} if sandboxing failed
 
+Two sandboxed processes can exchange frames like the response over `Pipes` that their parent gives them.
+
 The parent treats every response as untrusted, because a malicious model or program may control the process.
 """
 
@@ -14,6 +16,8 @@ import os
 import select
 import struct
 from collections.abc import Mapping
+from functools import partial
+from typing import Self
 
 ANSWER_HEADER = struct.Struct("<I")
 MAX_GREETING_BYTES = 4096
@@ -24,7 +28,7 @@ FORK, WAIT, END = b"\0", b"\1", b"\2"  # zygote commands: fork a child; wait for
 
 
 class Receiver:
-    """Buffered reader of a blocking socket, which receives a short message with a single `read` system call.
+    """Buffered reader of a blocking socket or pipe, which receives a short message with a single `read` system call.
 
     It reads ahead, so the peer must wait for a response before it sends its next message.
     """
@@ -47,10 +51,33 @@ class Receiver:
     def read_answer(self, max_bytes: int = 1 << 32) -> bytes:
         """Wait for a response, and return its body. Raises EOFError, or OSError if it exceeds `max_bytes`."""
         self.wait()
+        return self.read_frame(max_bytes)
+
+    def read_frame(self, max_bytes: int = 1 << 32) -> bytes:
+        """Like `read_answer`, but for a pipe, which wakes its reader only for a message."""
         (length,) = ANSWER_HEADER.unpack(self.read(ANSWER_HEADER.size))
         if length > max_bytes:
             raise OSError(TOO_LONG)
         return self.read(length)
+
+
+class Pipes:
+    """One end of a pair of pipes between two sandboxed processes. It is a context manager that closes them.
+
+    `receive` raises as `Receiver.read_frame` does, and `send` raises OSError if the peer has closed its end.
+    """
+
+    def __init__(self, reading: int, writing: int) -> None:
+        self._descriptors = reading, writing
+        self.receive = Receiver(reading).read_frame
+        self.send = partial(write_answer, writing)
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        for descriptor in self._descriptors:
+            os.close(descriptor)
 
 
 def encode_greeting(content: Mapping[str, object]) -> bytes:
@@ -58,10 +85,10 @@ def encode_greeting(content: Mapping[str, object]) -> bytes:
 
 
 def write_answer(descriptor: int, body: bytes) -> None:
-    # Send a short response in a single write, because each write wakes the parent.
-    write_all(descriptor, ANSWER_HEADER.pack(len(body)) + body[:READ_BYTES])
-    if len(body) > READ_BYTES:
-        write_all(descriptor, memoryview(body)[READ_BYTES:])
+    # Send a short response in a single write, because each write wakes the parent. Do not copy a long one.
+    write_all(descriptor, ANSWER_HEADER.pack(len(body)) + body[:BUFFER_BYTES])
+    if len(body) > BUFFER_BYTES:
+        write_all(descriptor, memoryview(body)[BUFFER_BYTES:])
 
 
 def read_answer(descriptor: int) -> bytes:

@@ -7,6 +7,7 @@
 Requires Linux on x86-64 or aarch64. The sandbox cannot be turned off: if a layer is missing, `enter` raises. The one
 exception is a kernel without Landlock, if the parent accepts that. Seccomp alone still allows no call that takes a
 path, creates a descriptor, or starts or signals a process. A device's ioctl can do more, so it always needs Landlock.
+A model's worker can receive descriptors, but only from its parent, and no sandboxed process can send one.
 """
 
 import ctypes
@@ -53,6 +54,7 @@ class Limits:
     cpu_seconds: int | None = None
     has_randomness: bool = True  # whether it may ask the kernel for random bytes
     devices: frozenset[int] = frozenset()  # open device descriptors on which it may call ioctl
+    parent_sockets: frozenset[int] = frozenset()  # sockets on which it may receive descriptors from its parent
 
 
 def die_with(parent: int) -> None:
@@ -98,7 +100,9 @@ def build_program(limits: Limits) -> bytes:
     machine = platform.machine()
     if machine not in AUDIT_ARCH:
         raise _unavailable_error("no seccomp table for this architecture", machine=machine)
-    return build_filter(machine, has_randomness=limits.has_randomness, devices=limits.devices)
+    return build_filter(
+        machine, has_randomness=limits.has_randomness, devices=limits.devices, parent_sockets=limits.parent_sockets
+    )
 
 
 def _require_one_thread() -> None:

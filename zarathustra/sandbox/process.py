@@ -8,20 +8,18 @@ import os
 import socket
 import sys
 from asyncio.subprocess import DEVNULL, Process
-from collections.abc import Callable, Coroutine, Iterator, Mapping, Sequence
-from concurrent import futures
-from contextlib import ExitStack, contextmanager, suppress
+from collections.abc import Mapping, Sequence
+from contextlib import suppress
 from pathlib import Path
-from typing import Any, cast
+from typing import Self
 
 from zarathustra.core.errors import Retry
 from zarathustra.core.reasons import Reason
-from zarathustra.sandbox.frames import ANSWER_HEADER, END, FORK, MAX_GREETING_BYTES, TOO_LONG, WAIT, Receiver
+from zarathustra.sandbox.frames import ANSWER_HEADER, END, FORK, MAX_GREETING_BYTES, TOO_LONG, WAIT
 from zarathustra.sandbox.support import SECCOMP_ONLY_VARIABLE, announce_missing_landlock, has_landlock
 
 PACKAGE_ROOT = Path(__file__).resolve().parents[2]
 SEND_BYTES = 1 << 18
-INTERRUPT_SECONDS = 0.1
 START_SECONDS = 120.0  # importing torch takes 4 s with a warm disk cache, much longer without
 
 
@@ -33,43 +31,20 @@ class Link:
 
     def __init__(self, streams: tuple[asyncio.StreamReader, asyncio.StreamWriter]) -> None:
         self._reader, self._writer = streams
-        self._blocking: tuple[socket.socket, Receiver] | None = None
 
-    def __enter__(self) -> "Link":
+    def __enter__(self) -> Self:
         return self
 
     def __exit__(self, *_: object) -> None:
         self.close()
 
-    @property
-    def is_closed(self) -> bool:
-        return self._writer.is_closing()
-
     def close(self) -> None:
         self._writer.close()
-
-    @contextmanager
-    def block(self) -> Iterator[socket.socket]:
-        """Make the methods block their thread instead of using the event loop, and yield the socket that they use."""
-        transport = cast(asyncio.Transport, self._writer.transport)
-        with transport.get_extra_info("socket").dup() as connection:
-            transport.pause_reading()
-            connection.setblocking(True)  # the event loop's descriptor shares this mode
-            self._blocking = connection, Receiver(connection.fileno())
-            try:
-                yield connection
-            finally:
-                self._blocking = None
-                connection.setblocking(False)
-                transport.resume_reading()
 
     async def send(self, parts: Sequence[bytes]) -> None:
         if sum(map(len, parts)) <= SEND_BYTES:  # each write wakes the process
             parts = [b"".join(parts)]
         for part in parts:
-            if self._blocking:
-                self._blocking[0].sendall(part)
-                continue
             for start in range(0, len(part), SEND_BYTES):  # the transport copies what does not fit into the socket
                 self._writer.write(memoryview(part)[start : start + SEND_BYTES])
                 await self._writer.drain()
@@ -83,43 +58,27 @@ class Link:
 
         The first message is the greeting, which reports whether sandboxing succeeded.
         """
-        if self._blocking:
-            try:
-                return self._blocking[1].read_answer(max_bytes)
-            except EOFError as error:
-                raise asyncio.IncompleteReadError(b"", None) from error
         (length,) = ANSWER_HEADER.unpack(await self._reader.readexactly(ANSWER_HEADER.size))
         if length > max_bytes:
             raise OSError(TOO_LONG)
         return await self._reader.readexactly(length)
 
 
-async def run_in_thread(exchange: Callable[[], Coroutine[Any, Any, None]], links: Sequence[Link]) -> None:
-    """Run an exchange of many short messages with blocking I/O, which takes far less CPU time than the event loop.
+class Child(Link):
+    """The link to a zygote's child. `pipes` are the far ends of the child's own pipes, to read and to write."""
 
-    The exchange may await nothing but `links`, on which no message may be under way. On cancellation, they are shut
-    down in their order until the thread has ended.
-    """
-    if any(link.is_closed for link in links):
-        await exchange()  # fails as it does without a thread
-        return
-    with ExitStack() as stack, futures.ThreadPoolExecutor(1) as executor:
-        connections = [stack.enter_context(link.block()) for link in links]
-        running = executor.submit(_run_without_loop, exchange)
-        try:
-            await asyncio.wrap_future(running)
-        finally:
-            for connection in connections:
-                if not running.done():
-                    connection.shutdown(socket.SHUT_RDWR)
-                    futures.wait([running], INTERRUPT_SECONDS)
+    def __init__(self, streams: tuple[asyncio.StreamReader, asyncio.StreamWriter], pipes: Sequence[int]) -> None:
+        super().__init__(streams)
+        self.pipes = pipes
 
+    def close(self) -> None:
+        self.close_pipes()
+        super().close()
 
-def _run_without_loop(exchange: Callable[[], Coroutine[Any, Any, None]]) -> None:
-    """Run a coroutine that never suspends, which saves creating an event loop."""
-    with suppress(StopIteration):
-        exchange().send(None)
-        raise RuntimeError("the exchange awaits something other than its blocking links")
+    def close_pipes(self) -> None:
+        pipes, self.pipes = self.pipes, ()
+        for descriptor in pipes:
+            os.close(descriptor)
 
 
 class SandboxedProcess:
@@ -147,19 +106,46 @@ class SandboxedProcess:
         """
         self._awaits_response = True
         await self.link.send(parts)
+        return await self._read_response(max_bytes)
+
+    async def ask_to_serve(self, child: Child, request: bytes, *, max_bytes: int) -> bytes:
+        """Like `ask`, for a short request that hands the worker the pipes to `child`."""
+        self._awaits_response = True
+        socket.send_fds(self._connection, [request], child.pipes)
+        child.close_pipes()  # or the child would not notice when the worker closes them
+        return await self._read_response(max_bytes)
+
+    async def discard_response(self, *, max_bytes: int, seconds: float) -> None:
+        """Make the worker usable again if the short response to a cancelled request arrives in time."""
+        if self._awaits_response:
+            with suppress(OSError, asyncio.IncompleteReadError):  # TimeoutError is an OSError
+                async with asyncio.timeout(seconds):
+                    await self._read_response(max_bytes)
+
+    async def _read_response(self, max_bytes: int) -> bytes:
         answer = await self.link.read_answer(max_bytes=max_bytes)
         self._awaits_response = False
         return answer
 
-    async def fork(self) -> Link:
-        """Make this fork server fork a sandboxed child, and return a connection to the child.
+    async def fork(self) -> Child:
+        """Make this fork server fork a sandboxed child with a new socket and new pipes, and return the link to it.
 
         Raises OSError if the zygote has exited.
         """
         ours, theirs = socket.socketpair()
         with theirs:
-            socket.send_fds(self._connection, [FORK], [theirs.fileno()])
-        return Link(await asyncio.open_unix_connection(sock=ours))
+            streams = await asyncio.open_unix_connection(sock=ours)
+            (from_child, child_writes), (child_reads, to_child) = os.pipe(), os.pipe()
+            child = Child(streams, (from_child, to_child))
+            try:
+                socket.send_fds(self._connection, [FORK], [theirs.fileno(), child_reads, child_writes])
+            except OSError:
+                child.close()
+                raise
+            finally:
+                os.close(child_reads)
+                os.close(child_writes)
+        return child
 
     async def wait_for_child(self) -> int:
         """Wait for this fork server's oldest child to exit.

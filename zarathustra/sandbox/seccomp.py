@@ -32,6 +32,7 @@ SYSTEM_CALLS: Mapping[str, Mapping[str, int]] = {
     },
 }  # fmt: skip
 CONTROL_DEVICE = {"x86_64": 16, "aarch64": 29}  # ioctl: allowed on the descriptors of a GPU's driver, if there is one
+RECEIVE_MESSAGE = {"x86_64": 47, "aarch64": 212}  # recvmsg: allowed on a worker's socket, for its parent's pipes
 EXECUTABLE_MAPPERS = frozenset({"mmap", "mprotect"})  # allowed, but never with PROT_EXEC: no shellcode
 PROT_EXEC = 4
 X32_BIT = 0x40000000  # the x32 ABI reaches the same kernel code with other numbers
@@ -47,7 +48,11 @@ Instruction = tuple[int, int, int, int]  # code, skip if true, skip if false, op
 
 
 def build_filter(
-    machine: str = platform.machine(), *, has_randomness: bool = True, devices: Set[int] = frozenset()
+    machine: str = platform.machine(),
+    *,
+    has_randomness: bool = True,
+    devices: Set[int] = frozenset(),
+    parent_sockets: Set[int] = frozenset(),
 ) -> bytes:
     """Build the seccomp BPF program for `machine`, in the kernel's format. Raises KeyError if it is unsupported."""
     program: list[Instruction] = [
@@ -63,19 +68,21 @@ def build_filter(
             continue
         program += _allow_unless_executable(number) if name in EXECUTABLE_MAPPERS else _allow_if_equal(number)
     program += _allow_on_descriptors(devices, CONTROL_DEVICE[machine])
-    return _encode(program)
+    program += _allow_on_descriptors(parent_sockets, RECEIVE_MESSAGE[machine])
+    return _encode([*program, (RETURN, 0, 0, REFUSE)])
 
 
 def _allow_if_equal(number: int) -> list[Instruction]:
     return [(JUMP_EQUAL, 0, 1, number), (RETURN, 0, 0, ALLOW)]
 
 
-def _allow_on_descriptors(devices: Set[int], number: int) -> list[Instruction]:
-    """Return the last BPF instructions: allow system call `number` on the descriptors `devices`, and deny the rest."""
-    program = [(JUMP_EQUAL, 1, 0, number), (RETURN, 0, 0, REFUSE), (LOAD, 0, 0, OFFSET_DESCRIPTOR)]
-    for descriptor in sorted(devices):
-        program += _allow_if_equal(descriptor)
-    return [*program, (RETURN, 0, 0, REFUSE)]
+def _allow_on_descriptors(descriptors: Set[int], number: int) -> list[Instruction]:
+    """Return BPF instructions that allow system call `number` on `descriptors`, and deny it on all others."""
+    checks = [(LOAD, 0, 0, OFFSET_DESCRIPTOR)]
+    for descriptor in sorted(descriptors):
+        checks += _allow_if_equal(descriptor)
+    checks.append((RETURN, 0, 0, REFUSE))
+    return [(JUMP_EQUAL, 0, len(checks), number), *checks]
 
 
 def _allow_unless_executable(number: int) -> list[Instruction]:

@@ -5,34 +5,58 @@
 Import lazily loaded modules beforehand, because no file can be opened inside the sandbox.
 """
 
+import array
 import os
+import socket
 import sys
 from collections.abc import Callable, Mapping, Set
 from contextlib import suppress
+from dataclasses import replace
 
 from zarathustra.core.errors import Retry
 from zarathustra.sandbox import isolation
-from zarathustra.sandbox.frames import Receiver, encode_greeting, write_answer
+from zarathustra.sandbox.frames import Pipes, Receiver, encode_greeting, write_answer
 
 Read = Callable[[int], bytes]
 Answer = Callable[[Read], bytes]
+AnswerWithPipes = Callable[[Read, Pipes], bytes]
 
 
 def serve_sandboxed(
-    descriptor: int, parent: int, answer: Answer, *, greeting: Mapping[str, object], limits: isolation.Limits
+    descriptor: int,
+    parent: int,
+    answer: Answer,
+    *,
+    greeting: Mapping[str, object],
+    limits: isolation.Limits,
+    answer_with_pipes: AnswerWithPipes | None = None,
 ) -> None:
     """Sandbox this process and serve requests on the socket `descriptor` until it closes.
 
-    `answer` receives a function that reads request bytes, and returns the response. Exits with status 1 if sandboxing
-    fails.
+    `answer` receives a function that reads request bytes, and returns the response. `answer_with_pipes` handles the
+    requests that bring pipes, which are closed before the response is sent. Exits with status 1 if sandboxing fails.
     """
     close_other_descriptors(descriptor, limits.devices)
-    receiver = Receiver(descriptor)
-    enter_sandbox(descriptor, parent, greeting=greeting, limits=limits)
-    with suppress(EOFError):
+    receiver, connection = Receiver(descriptor), socket.socket(fileno=descriptor)
+    enter_sandbox(descriptor, parent, greeting=greeting, limits=replace(limits, parent_sockets=frozenset({descriptor})))
+    with connection, suppress(EOFError):
         while True:
             receiver.wait()
-            write_answer(descriptor, answer(receiver.read))
+            if answer_with_pipes and (descriptors := _peek_descriptors(connection)):
+                with Pipes(*descriptors) as pipes:
+                    response = answer_with_pipes(receiver.read, pipes)
+                write_answer(descriptor, response)
+            else:
+                write_answer(descriptor, answer(receiver.read))
+
+
+def _peek_descriptors(connection: socket.socket) -> list[int]:
+    """Return the pair of descriptors that comes with the next request, if any, and leave the request unread."""
+    descriptors = array.array("i")
+    _, attachments, _, _ = connection.recvmsg(1, socket.CMSG_LEN(2 * descriptors.itemsize), socket.MSG_PEEK)
+    for _level, _kind, data in attachments:
+        descriptors.frombytes(data)
+    return descriptors.tolist()
 
 
 def enter_sandbox(descriptor: int, parent: int, *, greeting: Mapping[str, object], limits: isolation.Limits) -> None:

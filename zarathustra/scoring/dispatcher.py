@@ -20,10 +20,10 @@ from zarathustra.formats.open_architecture import AnyArchitecture, parse_any_arc
 from zarathustra.formats.parameters import Tensors
 from zarathustra.formats.python_evaluator import PythonEvaluator, is_python, prepare_python  # noqa: TID251
 from zarathustra.formats.work import prepare_evaluator
+from zarathustra.sandbox.frames import Pipes
 from zarathustra.scoring.float32.graph import NonFiniteGraph
 from zarathustra.scoring.jobs import (
     MEASURED,
-    Call,
     EngineRequest,
     Join,
     Load,
@@ -35,10 +35,12 @@ from zarathustra.scoring.jobs import (
     encode_run,
     read_request,
 )
-from zarathustra.scoring.owner_code.answers import Compute, ModelCallHandler
+from zarathustra.scoring.owner_code.answers import Compute, GraphCompute, ModelCallHandler
+from zarathustra.scoring.owner_code.call_limits import serve_calls
 from zarathustra.scoring.rounds import LoadedModel
 
 MAX_CACHED_ARCHITECTURES = 8  # all of a project's models and tasks share one; parsed values are immutable
+SCORING_ERRORS = (Invalid, MemoryError, IndexError, RuntimeError)
 
 
 class ScoreModel(Protocol):
@@ -88,7 +90,20 @@ class Dispatcher:
         question = read_request(read, self._unload)
         try:
             return self._handle_request(question)
-        except (Invalid, MemoryError, IndexError, RuntimeError) as error:
+        except SCORING_ERRORS as error:
+            return encode_error_response(self._engine.explain(error))
+
+    def answer_with_pipes(self, read: Callable[[int], bytes], pipes: Pipes) -> bytes:
+        """Serve one round of a Python evaluator, whose model calls arrive on `pipes`."""
+        return serve_calls(read, pipes, self.answer_call)
+
+    def answer_call(self, call: bytes) -> bytes:
+        """Run the loaded model on a Python evaluator's CALL, and return the OUTPUT or REFUSAL."""
+        if self._asked is None:
+            return encode_error_response(Reason.CRASH)
+        try:
+            return self._asked.answer(call)
+        except SCORING_ERRORS as error:
             return encode_error_response(self._engine.explain(error))
 
     def score(self, job: ScoringJob) -> ModelRun:
@@ -100,8 +115,6 @@ class Dispatcher:
 
     def _handle_request(self, question: Question) -> bytes:
         match question, self._loaded:
-            case Call(message), _ if self._asked is not None:
-                return self._asked.answer(message)
             case EngineRequest(architecture), _:
                 return encode_engine(parse_any_architecture(architecture).engine)
             case ScoringJob() as job, _ if is_python(job.evaluator):
@@ -142,8 +155,7 @@ class Dispatcher:
         declared = prepare_python(architecture, job.evaluator, job.data, job.rounds)
         graph, tensors = read_model(architecture, job.parameters, job.base)
         if declared.handles_non_finite:  # its format always has the float32 engine
-            model = NonFiniteGraph(graph, tensors)
-            return _PythonModel(graph, declared, lambda samples, _: model.run(samples))
+            return _PythonModel(graph, declared, GraphCompute(NonFiniteGraph(graph, tensors)))
         return _PythonModel(graph, declared, self._engine.load(graph, tensors, job.seed))
 
     def _set_model_call_budget(self, model: _PythonModel, rounds: int) -> bytes:

@@ -6,7 +6,7 @@ load     4 u8 | the same                                              load the m
 slice    5 u8 | first round, and the one after the last, u16 each     score some rounds of the loaded model
 join     6 u8 | length u32 | all blocks' measurements                 finish scoring a hidden test set
 engine   3 u8 | length u32 | an architecture                          look up the architecture's engine
-call     2 u8 | length u32 | a Python evaluator's call to the model   see `owner_code.messages`
+round    with a Python evaluator's pipes attached                     see `owner_code.call_limits`
 response 1 u8 | quantum, largest loss, largest difference, u64 each | is jackknife u8 | checksum u64 |
          rounds u16 | a score for each, i64 | losses, n × i64         a model's scores; n may be 0
          0 u8 | reason code, ASCII                                    error: the model cannot be scored
@@ -33,7 +33,7 @@ from zarathustra.formats.strict_json import parse_object
 from zarathustra.formats.work import MAX_ROUND_ELEMENTS
 from zarathustra.sandbox.frames import MAX_GREETING_BYTES
 
-JOB, CALL, ARCHITECTURE, LOAD, SLICE, JOIN = 1, 2, 3, 4, 5, 6
+JOB, ARCHITECTURE, LOAD, SLICE, JOIN = 1, 3, 4, 5, 6
 JOB_HEADER = struct.Struct("<BIIIIIH32s?")
 SLICE_HEADER = struct.Struct("<BHH")
 PART_HEADER = struct.Struct("<BI")
@@ -84,27 +84,18 @@ class Join:
 
 
 @dataclass(frozen=True)
-class Call:
-    """A Python evaluator's call to the currently loaded model."""
-
-    message: bytes
-
-
-@dataclass(frozen=True)
 class EngineRequest:
     """A request to parse an architecture and return the name of its engine."""
 
     architecture: bytes
 
 
-Question = ScoringJob | Load | range | Join | Call | EngineRequest  # a range is a slice of the loaded model's rounds
+Question = ScoringJob | Load | range | Join | EngineRequest  # a range is a slice of the loaded model's rounds
 
 
 def encode_worker_request(question: Question) -> tuple[bytes, ...]:
     """Encode a request to the worker as several byte strings, to avoid copying its files."""
     match question:
-        case Call(message):
-            return encode_call(message)
         case EngineRequest(architecture):
             return PART_HEADER.pack(ARCHITECTURE, len(architecture)), architecture
         case Join(measured):
@@ -114,10 +105,6 @@ def encode_worker_request(question: Question) -> tuple[bytes, ...]:
         case Load(job):
             return _encode_job(LOAD, job)
     return _encode_job(JOB, question)
-
-
-def encode_call(message: bytes) -> tuple[bytes, bytes]:
-    return PART_HEADER.pack(CALL, len(message)), message
 
 
 def _encode_job(kind: int, job: ScoringJob) -> tuple[bytes, ...]:
@@ -134,11 +121,11 @@ def read_request(read: Callable[[int], bytes], unload: Callable[[], None] = lamb
     (kind,) = first = read(1)
     if kind == SLICE:
         return range(*SLICE_HEADER.unpack(first + read(SLICE_HEADER.size - 1))[1:])
-    if kind not in (CALL, JOIN):
+    if kind != JOIN:
         unload()
     if kind not in (JOB, LOAD):
         body = read(PART_HEADER.unpack(first + read(PART_HEADER.size - 1))[1])
-        return Call(body) if kind == CALL else Join(body) if kind == JOIN else EngineRequest(body)
+        return Join(body) if kind == JOIN else EngineRequest(body)
     _, *lengths, rounds, seed, skips = JOB_HEADER.unpack(first + read(JOB_HEADER.size - 1))
     architecture, evaluator, parameters, data, base = (read(length) for length in lengths)
     job = ScoringJob(architecture, evaluator, parameters, rounds, Seed(seed), data, base, skips)

@@ -22,7 +22,6 @@ from zarathustra.scoring.engines import Graph, build_graph, iter_sequence_losses
 from zarathustra.scoring.holdout import join_blocks, measure_blocks, score_blocks
 from zarathustra.scoring.metrics import (
     EXACT_LOSSES,
-    Outputs,
     Round,
     build_failed_round,
     compute_largest_difference,
@@ -33,7 +32,7 @@ from zarathustra.scoring.metrics import (
     score_rounds,
     score_sample_losses,
 )
-from zarathustra.scoring.owner_code.answers import Compute
+from zarathustra.scoring.owner_code.answers import Compute, GraphCompute
 
 JOINED_SAMPLES = 4096  # small rounds are batched together up to this size
 
@@ -149,13 +148,5 @@ def join_samples(rounds: Sequence[Mapping[str, NDArray[Any]]]) -> dict[str, NDAr
 
 
 def load_model(architecture: Architecture, tensors: Tensors, _: Seed) -> Compute:
-    """Return the function through which a project owner's Python evaluator calls the model.
-
-    Bit-exact engines need no stability check, so the function never adds noise.
-    """
-    graph = build_graph(architecture, tensors)
-
-    def compute(samples: Samples, is_noisy: bool) -> Outputs:
-        return graph.run(samples)
-
-    return compute
+    """Return the function through which a project owner's Python evaluator calls the model."""
+    return GraphCompute(build_graph(architecture, tensors))

@@ -19,7 +19,7 @@ from zarathustra.core.reasons import Reason
 from zarathustra.formats.engines import ENGINE_SPECS, EXACT, EngineSpec, find_engine
 from zarathustra.formats.python_evaluator import PythonEvaluator
 from zarathustra.formats.versions import PACKAGE_FORMATS, find_package_format
-from zarathustra.sandbox.process import SandboxedProcess, start_sandboxed
+from zarathustra.sandbox.process import Child, SandboxedProcess, start_sandboxed
 from zarathustra.scoring.jobs import (
     MAX_ENGINE_ANSWER_BYTES,
     EngineRequest,
@@ -27,7 +27,6 @@ from zarathustra.scoring.jobs import (
     Load,
     Question,
     ScoringJob,
-    encode_call,
     encode_run,
     encode_worker_request,
     max_response_bytes,
@@ -38,8 +37,7 @@ from zarathustra.scoring.jobs import (
     parse_slices,
     raise_if_error_response,
 )
-from zarathustra.scoring.owner_code.conversation import ENDED
-from zarathustra.scoring.owner_code.messages import MAX_MESSAGE_BYTES
+from zarathustra.scoring.owner_code.conversation import ENDED, PipedModel
 from zarathustra.scoring.owner_code.runner import ENVIRONMENT, OwnerCode, create_runner
 from zarathustra.scoring.worker_environment import CUDA_PINS, LARGE_MODELS, PINS, PLAIN
 
@@ -51,7 +49,7 @@ PINNED_WORKER: Program = ("zarathustra.legacy.torch_engine.worker", PINS)  # for
 CUDA_WORKER: Program = ("zarathustra.legacy.torch_engine.cuda_worker", CUDA_PINS)  # the same, on a GPU too
 DEFAULT_SCORE_SECONDS = 900.0  # three times what the work budget takes on a core of 14 GFLOP/s
 LARGE_TIMES = 4  # ratio of the work budgets of `exact-large` and `exact`
-MANY_CALLS = 16  # per round of a Python evaluator; from here on, a thread for them saves more time than it takes
+HANG_UP_SECONDS = 0.5  # for a worker to notice that an interrupted round's process has been killed
 MAX_KNOWN_ARCHITECTURES = 64  # size of the cache that maps architectures to engines
 FALLBACK_ENGINE = ENGINE_SPECS[EXACT]  # for an invalid architecture: its worker reports the error
 
@@ -321,23 +319,22 @@ class Scorer:
     async def _run_python_evaluator(
         self, worker: Worker, job: ScoringJob, declared: PythonEvaluator, rounds: range
     ) -> ModelRun:
-        """Score a model with the project owner's Python evaluator, forwarding its model calls to `worker`.
+        """Score a model with the project owner's Python evaluator, whose model calls `worker` serves.
 
         Raises WorkerDied if the worker exits, Invalid if the evaluator fails, and Retry if this machine cannot finish.
         """
         process, _ = await worker.start()
 
-        async def call_model(message: bytes) -> bytes:
+        async def serve(child: Child, request: bytes) -> bytes:
             try:
-                return await process.ask(encode_call(message), max_bytes=MAX_MESSAGE_BYTES)
+                return await process.ask_to_serve(child, request, max_bytes=MAX_ENGINE_ANSWER_BYTES)
             except ENDED as error:
-                raise WorkerDied(0) from error
+                raise WorkerDied(await process.wait_for_signal()) from error
 
         async def reset_budget() -> None:
             raise_if_error_response(await worker.ask(range(1), max_bytes=max_slice_bytes(1, job.rounds)))
 
         code, is_bit_exact = self._get_evaluator_runner(job, declared), worker is self._worker
-        link = process.link if declared.calls >= MANY_CALLS else None
         # A round's time includes the model's, and a large model may spend the round's share of the job's limit.
         is_large = self._engines[job.architecture].is_large
         seconds = self._score_seconds * LARGE_TIMES / job.rounds if is_large else 0.0
@@ -345,15 +342,14 @@ class Scorer:
             return await code.score(
                 job,
                 declared,
-                call_model,
+                PipedModel(serve),
                 is_bit_exact=is_bit_exact,
                 rounds=rounds,
-                worker=link,
                 model_seconds=seconds,
                 reset_budget=reset_budget if len(rounds) == job.rounds else None,
             )
-        except WorkerDied as death:  # the thread that forwards the calls cannot wait for the signal
-            raise WorkerDied(await process.wait_for_signal()) from death
+        finally:  # an evaluator's timeout should not cost a restart of the worker
+            await process.discard_response(max_bytes=MAX_ENGINE_ANSWER_BYTES, seconds=HANG_UP_SECONDS)
 
     def _get_evaluator_runner(self, job: ScoringJob, declared: PythonEvaluator) -> OwnerCode:
         """Return the runner for a Python evaluator. Raises Retry(NO_SCIPY) if it needs SciPy and that is missing."""

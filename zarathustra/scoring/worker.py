@@ -45,7 +45,14 @@ def main(descriptor: int, parent: int) -> None:
     greeting = {"engine": name_engine(), "float32": float32_digest.name_engine()}
     dispatcher = Dispatcher(ENGINE)
     dispatcher.score(REHEARSAL)
-    serve_sandboxed(descriptor, parent, dispatcher.answer, greeting=greeting, limits=LIMITS)
+    serve_sandboxed(
+        descriptor,
+        parent,
+        dispatcher.answer,
+        greeting=greeting,
+        limits=LIMITS,
+        answer_with_pipes=dispatcher.answer_with_pipes,
+    )
 
 
 def validate_engine(architecture: Architecture) -> Architecture:

@@ -7,6 +7,7 @@ import ctypes
 import os
 import sys
 import time
+from functools import partial
 
 from zarathustra.core.promotion import ModelRun
 from zarathustra.core.reasons import Reason
@@ -16,7 +17,6 @@ from zarathustra.formats.python_evaluator import PythonEvaluator
 from zarathustra.sandbox import isolation
 from zarathustra.sandbox.worker import Read, serve_sandboxed
 from zarathustra.scoring.jobs import (
-    Call,
     EngineRequest,
     Load,
     ScoringJob,
@@ -27,6 +27,7 @@ from zarathustra.scoring.jobs import (
     read_request,
 )
 from zarathustra.scoring.owner_code.arrays import encode_arrays, parse_arrays
+from zarathustra.scoring.owner_code.call_limits import serve_calls
 from zarathustra.scoring.owner_code.messages import Kind
 
 PROGRAM = ("tests.kit.scoring.fake_worker", {"OPENBLAS_NUM_THREADS": "1"})
@@ -39,8 +40,6 @@ loaded: list[ScoringJob] = []
 
 def answer(read: Read) -> bytes:
     job = read_request(read)
-    if isinstance(job, Call):
-        return answer_call(job.message)
     if isinstance(job, EngineRequest):
         return encode_engine(CPU if job.architecture == PINNED else EXACT)
     if isinstance(job, Load):
@@ -77,4 +76,11 @@ def answer_call(call: bytes) -> bytes:
 
 if __name__ == "__main__":
     greeting = {"message": "no jail"} if "REFUSES" in os.environ else {"engine": os.environ.get("ENGINE", "fake")}
-    serve_sandboxed(int(sys.argv[1]), int(sys.argv[2]), answer, greeting=greeting, limits=isolation.Limits(256 << 20))
+    serve_sandboxed(
+        int(sys.argv[1]),
+        int(sys.argv[2]),
+        answer,
+        greeting=greeting,
+        limits=isolation.Limits(256 << 20),
+        answer_with_pipes=partial(serve_calls, answer=answer_call),
+    )

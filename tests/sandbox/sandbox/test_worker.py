@@ -9,7 +9,7 @@ import pytest
 
 from tests.kit.sandbox.jailed import LIMITS, list_open, serve_in_fork, wait_for_end
 from zarathustra.sandbox import isolation
-from zarathustra.sandbox.frames import read_answer
+from zarathustra.sandbox.frames import Pipes, read_answer
 from zarathustra.sandbox.worker import Read, close_other_descriptors, enter_sandbox, list_descriptors, serve_sandboxed
 
 
@@ -45,6 +45,37 @@ def test_worker_closes_descriptors_inherited_from_its_parent() -> None:
         assert read_answer(link.fileno()) == b"{}"
         found = json.loads(read_answer(link.fileno()))
         assert found["open"] == found["own"]
+
+
+def test_worker_uses_pipes_for_one_request_and_cannot_pass_them_on() -> None:
+    parent = os.getpid()
+
+    def serve(link: int) -> None:
+        connection = socket.socket(fileno=link)
+
+        def answer_with_pipes(read: Read, pipes: Pipes) -> bytes:
+            pipes.send(read(1) + pipes.receive())
+            with pytest.raises(PermissionError):
+                socket.send_fds(connection, [b"!"], list_open())
+            return b"served"
+
+        def answer(read: Read) -> bytes:
+            return read(1) + bytes([list_open() == [link]])
+
+        serve_sandboxed(link, parent, answer, greeting={}, limits=LIMITS, answer_with_pipes=answer_with_pipes)
+
+    with serve_in_fork(serve) as (link, _):
+        assert read_answer(link.fileno()) == b"{}"
+        (worker_reads, writing), (reading, worker_writes) = os.pipe(), os.pipe()
+        with Pipes(reading, writing) as pipes:
+            with Pipes(worker_reads, worker_writes):
+                socket.send_fds(link, [b"a"], [worker_reads, worker_writes])
+            pipes.send(b"b")
+            assert (pipes.receive(), read_answer(link.fileno())) == (b"ab", b"served")
+            with pytest.raises(EOFError):
+                pipes.receive()
+        link.sendall(b"c")
+        assert read_answer(link.fileno()) == b"c\1"
 
 
 def test_worker_keeps_only_the_descriptors_that_it_needs() -> None:

@@ -7,7 +7,7 @@ import signal
 import socket
 
 from tests.kit.sandbox.jailed import LIMITS, list_open, serve_in_fork, wait_for_end
-from zarathustra.sandbox.frames import END, FORK, WAIT, read_answer, read_exactly, write_answer
+from zarathustra.sandbox.frames import END, FORK, WAIT, Pipes, read_answer, read_exactly, write_answer
 from zarathustra.sandbox.zygote import serve_forked
 
 
@@ -21,10 +21,10 @@ def serve(link: int) -> None:
         write_answer(link, b"jailed")
 
 
-def fork_child(control: socket.socket) -> socket.socket:
+def fork_child(control: socket.socket, *pipes: int) -> socket.socket:
     ours, theirs = socket.socketpair()
     with theirs:
-        socket.send_fds(control, [FORK], [theirs.fileno()])
+        socket.send_fds(control, [FORK], [theirs.fileno(), *pipes])
     return ours
 
 
@@ -90,6 +90,28 @@ def test_forked_child_holds_only_its_own_socket() -> None:
         assert read_answer(link.fileno()) == b"{}"
         found = json.loads(read_answer(link.fileno()))
         assert found["open"] == found["own"]
+
+
+def test_forked_child_has_no_pipe_and_no_memory_of_an_earlier_one() -> None:
+    parent, memory = os.getpid(), bytearray(8 << 20)  # large enough to lie in huge pages
+
+    def tell(link: int, *pipes: int) -> None:
+        found = {"own": sorted([link, *pipes]), "open": list_open(), "marks": memory.count(1)}
+        memory[::4096] = b"\1" * (len(memory) // 4096)
+        write_answer(link, json.dumps(found).encode())
+        read_exactly(link, 1)
+
+    def ask(link: socket.socket) -> tuple[int, bool, int]:
+        assert read_answer(link.fileno()) == b"{}"
+        found = json.loads(read_answer(link.fileno()))
+        return len(found["own"]), found["open"] == found["own"], found["marks"]
+
+    with serve_in_fork(lambda link: serve_forked(link, parent, tell, greeting={}, limits=LIMITS)) as (control, _):
+        read_answer(control.fileno())
+        with Pipes(*(pipes := os.pipe())), fork_child(control, *pipes) as first:
+            assert ask(first) == (3, True, 0)
+            with fork_child(control) as second:
+                assert ask(second) == (1, True, 0)
 
 
 def test_zygote_ends_when_its_parent_does() -> None:

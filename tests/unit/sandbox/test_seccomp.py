@@ -13,6 +13,7 @@ from zarathustra.sandbox.seccomp import (
     ERRNO,
     EXECUTABLE_MAPPERS,
     KILL,
+    RECEIVE_MESSAGE,
     SYSTEM_CALLS,
     X32_BIT,
     build_filter,
@@ -81,6 +82,20 @@ def test_ioctl_is_allowed_only_on_the_listed_descriptors(machine: str) -> None:
     verdicts = [run_filter(machine, control, descriptor=number, devices={5, 7}) for number in range(4, 9)]
     assert verdicts == [REFUSED, ALLOW, REFUSED, ALLOW, REFUSED]
     assert run_filter(machine, control + 1, descriptor=5, devices={5}) == REFUSED
+
+
+@pytest.mark.parametrize("machine", MACHINES)
+def test_worker_gains_only_recvmsg_on_the_socket_of_its_parent(machine: str) -> None:
+    def list_allowed(descriptor: int) -> set[int]:
+        options = {"descriptor": descriptor, "parent_sockets": {5}, "devices": {7}}
+        allowed = {number for number in range(600) if run_filter(machine, number, **options) == ALLOW}
+        return allowed - set(SYSTEM_CALLS[machine].values())
+
+    assert [list_allowed(number) for number in (5, 6, 7)] == [
+        {RECEIVE_MESSAGE[machine]},
+        set(),
+        {CONTROL_DEVICE[machine]},
+    ]
 
 
 @pytest.mark.parametrize("machine", MACHINES)

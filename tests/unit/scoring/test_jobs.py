@@ -14,7 +14,6 @@ from zarathustra.core.types import Micro, Seed
 from zarathustra.formats.python_evaluator import PythonEvaluator
 from zarathustra.scoring.jobs import (
     MAX_ENGINE_LENGTH,
-    Call,
     EngineRequest,
     Join,
     Load,
@@ -36,7 +35,7 @@ SCORES = (Micro(1), Micro(-2))
 
 def test_every_request_type_round_trips_in_sequence() -> None:
     job = ScoringJob(b"a", b"ev", b"par", 128, Seed(bytes(range(32))), b"data", b"basis")
-    questions = [job, Load(job), range(2, 5), Join(b"rows"), Call(b"call"), Call(b""), EngineRequest(b"{}")]
+    questions = [job, Load(job), range(2, 5), Join(b"rows"), Join(b""), EngineRequest(b"{}")]
     sent = BytesIO(b"".join(part for question in questions for part in encode_worker_request(question)))
     assert [read_request(sent.read) for _ in questions] == questions
     assert not sent.read()

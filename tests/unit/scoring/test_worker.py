@@ -30,7 +30,6 @@ from zarathustra.legacy.torch_engine.warmup import build_every_op, build_every_o
 from zarathustra.legacy.torch_engine.worker import explain
 from zarathustra.scoring.dispatcher import Dispatcher
 from zarathustra.scoring.jobs import (
-    Call,
     Question,
     ScoringJob,
     encode_error_response,
@@ -60,14 +59,14 @@ def test_job_with_a_declarative_evaluator_returns_the_scored_run() -> None:
 
 def test_python_evaluator_can_call_the_model_until_the_next_job() -> None:
     dispatcher, job = Dispatcher(ENGINE), replace(square_job(), evaluator=PYTHON_EVALUATOR)
-    call = Call(encode_arrays(bytes([Kind.CALL, 0]), [np.full((256 * 16, 1), 2.0)]))
-    assert ask(dispatcher, call) == encode_error_response(Reason.CRASH)  # there is no model yet
+    call = encode_arrays(bytes([Kind.CALL, 0]), [np.full((256 * 16, 1), 2.0)])
+    assert dispatcher.answer_call(call) == encode_error_response(Reason.CRASH)  # there is no model yet
     assert ask(dispatcher, job) == encode_evaluator_settings(PythonEvaluator(256, 4.0))
-    (output,) = parse_arrays(ask(dispatcher, call), 1)
+    (output,) = parse_arrays(dispatcher.answer_call(call), 1)
     assert output.tolist() == [[4.0]] * 256 * 16
-    assert ask(dispatcher, call) == encode_error_response(Reason.TOO_EXPENSIVE)
+    assert dispatcher.answer_call(call) == encode_error_response(Reason.TOO_EXPENSIVE)
     ask(dispatcher, square_job())
-    assert ask(dispatcher, call) == encode_error_response(Reason.CRASH)
+    assert dispatcher.answer_call(call) == encode_error_response(Reason.CRASH)
 
 
 def test_index_of_a_nonexistent_row_is_out_of_range() -> None:
@@ -77,8 +76,8 @@ def test_index_of_a_nonexistent_row_is_out_of_range() -> None:
         PythonEvaluator(256, 4.0)
     )
     for index in (4, -1):
-        call = Call(encode_arrays(bytes([Kind.CALL, 0]), [np.array([[index]])]))
-        assert ask(dispatcher, call) == encode_error_response(Reason.OUT_OF_RANGE)
+        call = encode_arrays(bytes([Kind.CALL, 0]), [np.array([[index]])])
+        assert dispatcher.answer_call(call) == encode_error_response(Reason.OUT_OF_RANGE)
 
 
 @pytest.mark.parametrize(

@@ -34,10 +34,12 @@ def main(descriptor: int, parent: int) -> None:
     configure_gpu()
     engine += f", {torch.cuda.get_device_name()}, bits {warmup.run_every_op(CUDA)}"
     reserve_memory()
+    dispatcher = Dispatcher(ENGINE)
     serve_sandboxed(
         descriptor,
         parent,
-        Dispatcher(ENGINE).answer,
+        dispatcher.answer,
+        answer_with_pipes=dispatcher.answer_with_pipes,
         greeting={"engine": engine},
         limits=isolation.Limits(LIMITS.memory_bytes, devices=frozenset(list_descriptors() - before)),
     )

@@ -27,10 +27,12 @@ def main(descriptor: int, parent: int) -> None:
     isolation.die_with(parent)
     configure_torch()
     engine = name_engine(warmup.run_every_op())
+    dispatcher = Dispatcher(ENGINE)
     serve_sandboxed(
         descriptor,
         parent,
-        Dispatcher(ENGINE).answer,
+        dispatcher.answer,
+        answer_with_pipes=dispatcher.answer_with_pipes,
         greeting={"engine": engine},
         limits=LIMITS,
     )

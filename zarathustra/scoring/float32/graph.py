@@ -16,7 +16,7 @@ from zarathustra.formats.evaluators.evaluator import Samples
 from zarathustra.formats.parameters import Tensors
 from zarathustra.scoring.float32.native import load_kernels
 from zarathustra.scoring.float32.ops import Layer, Run, build_dense
-from zarathustra.scoring.float32.plan import Plan, build_layer
+from zarathustra.scoring.float32.plan import BoundBatch, Plan, build_layer
 from zarathustra.scoring.float32.reference import Array, Kernels
 
 # The loss of a language model reads the vocabulary in chunks, so all logits are never in memory at once. The size of a
@@ -54,6 +54,15 @@ class Graph:
             return self._compute_columns(samples)
         batches = [outputs for _, outputs in self.iter_batches(samples)]
         return {name: np.concatenate([batch[name] for batch in batches]) for name in self._architecture.outputs}
+
+    def bind_batch(self, count: int) -> BoundBatch | None:
+        """Return the plan's calls for `count` samples, if `run` only adds the handling of non-finite outputs to them.
+
+        The result is valid until this graph is next used.
+        """
+        if self._head or self._architecture.output_bounds or not 0 < count <= self._batch_size:
+            return None
+        return self._plan.bind_batch(count)
 
     def iter_batches(self, samples: Samples) -> Iterator[tuple[slice, dict[str, Columns]]]:
         """Yield each batch's slice of the samples and its outputs, shaped as in `run`. Raises Invalid(NOT_FINITE)."""

@@ -41,6 +41,15 @@ class Program:
     outputs: Sequence[Array]
 
 
+@dataclass(frozen=True)
+class BoundBatch:
+    """A program for exactly one batch size, by the ids of its values. Inputs that the graph never reads are missing."""
+
+    inputs: Mapping[str, Array]
+    calls: Sequence[Call]
+    outputs: Mapping[str, Array]
+
+
 class Plan:
     """The nodes of a graph, compiled for one implementation of the kernels."""
 
@@ -83,6 +92,19 @@ class Plan:
             for call in program.calls:
                 call()
             return {name: x[:count].copy("K") for name, x in zip(self._outputs, program.outputs, strict=True)}
+
+    def bind_batch(self, count: int) -> BoundBatch | None:
+        """Return what `run` does for `count` samples, or None if an input holds integers, which need checking.
+
+        The result is valid until this plan is next used, and only one thread may use the two.
+        """
+        if self._integers:
+            return None
+        program = self._get_program(count)
+        padding = [partial(target[count:].fill, 0) for target in program.inputs if count < len(target)]
+        inputs = {name: x[:count] for name, x in zip(self._inputs, program.inputs, strict=True)}
+        outputs = {name: x[:count] for name, x in zip(self._outputs, program.outputs, strict=True)}
+        return BoundBatch(inputs, [*padding, *program.calls], outputs)
 
     def _write_input(self, values: NDArray[Any], target: Array, *, is_integer: bool) -> None:
         if is_integer:

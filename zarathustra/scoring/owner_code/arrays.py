@@ -25,6 +25,30 @@ CACHED_HEADERS = 64  # a simulator sends the same few shapes thousands of times
 Array = NDArray[Any]
 
 
+class MessageBuffer:
+    """A reusable copy of a message, for later ones that differ only in the values. `arrays` are views of `body`."""
+
+    def __init__(self, body: bytes, start: int) -> None:
+        self.body = bytearray(body)
+        self.arrays = parse_arrays(self.body, start)
+        self._headers: list[tuple[bytes, int]] = []  # all bytes other than values, with their positions
+        position, prefix_bytes = 0, start + 1
+        for array in self.arrays:
+            data_start = position + prefix_bytes + len(_encode_header(array.dtype, array.shape))
+            self._headers.append((body[position:data_start], position))
+            position, prefix_bytes = data_start + array.nbytes, 0
+
+    def load(self, body: bytes) -> bool:
+        """Take the values of a message if it has the same prefix, types and shapes, and return whether it has."""
+        if len(body) != len(self.body):
+            return False
+        for header, position in self._headers:
+            if not body.startswith(header, position):
+                return False
+        self.body[:] = body
+        return True
+
+
 def encode_arrays(prefix: bytes, arrays: Sequence[Array]) -> bytes:
     """Encode `prefix` and arrays of the `TYPES` as one message. They are joined only once to save memory."""
     parts = [prefix, bytes([len(arrays)])]
@@ -38,8 +62,8 @@ def _encode_header(dtype: np.dtype[Any], shape: tuple[int, ...]) -> bytes:
     return ARRAY_HEADER.pack(TYPES.index(dtype), len(shape)) + struct.pack(f"<{len(shape)}I", *shape)
 
 
-def parse_arrays(body: bytes, start: int) -> list[Array]:
-    """Parse the arrays that begin at offset `start`, as read-only views of `body`.
+def parse_arrays(body: bytes | bytearray, start: int) -> list[Array]:
+    """Parse the arrays that begin at offset `start`, as views of `body`.
 
     Raises Invalid(BAD_SHAPE) if they are malformed or followed by extra bytes.
     """
@@ -49,7 +73,7 @@ def parse_arrays(body: bytes, start: int) -> list[Array]:
         raise Invalid(Reason.BAD_SHAPE, "arrays are malformed") from error
 
 
-def _parse(body: bytes, start: int) -> list[Array]:
+def _parse(body: bytes | bytearray, start: int) -> list[Array]:
     count, position = body[start], start + 1
     arrays: list[Array] = []
     if count > MAX_ARRAYS:
@@ -57,7 +81,7 @@ def _parse(body: bytes, start: int) -> list[Array]:
     for _ in range(count):
         rank = body[position + 1]
         data_start = position + ARRAY_HEADER.size + 4 * rank
-        dtype, shape, size = _parse_header(body[position:data_start])
+        dtype, shape, size = _parse_header(bytes(body[position:data_start]))
         position = data_start + size
         if position > len(body):
             raise ValueError("bytes are missing")

@@ -1,22 +1,22 @@
-"""The parent's side of one round: sends an evaluator process its job, forwards its model calls and reads its result."""
+"""The parent's side of one round: sends an evaluator process its job, connects it to the model and reads its result."""
 
 import asyncio
 import signal
 from collections.abc import Awaitable, Callable
 from contextlib import suppress
+from dataclasses import dataclass, replace
 
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Micro
 from zarathustra.formats.strict_json import parse_object
 from zarathustra.sandbox.frames import MAX_GREETING_BYTES
-from zarathustra.sandbox.process import Link, SandboxedProcess
-from zarathustra.scoring.jobs import encode_error_response
+from zarathustra.sandbox.process import Child, Link, SandboxedProcess
 from zarathustra.scoring.metrics import Round
+from zarathustra.scoring.owner_code.call_limits import SERVE_REQUEST, CallLimiter
 from zarathustra.scoring.owner_code.messages import (
     CALL_PREFIX,
     MAX_MESSAGE_BYTES,
-    OUTPUT_PREFIX,
     Kind,
     RoundJob,
     encode_round_job,
@@ -25,8 +25,11 @@ from zarathustra.scoring.owner_code.messages import (
 from zarathustra.wire.evaluator import MAX_DETAIL_LENGTH
 
 MODEL_REASONS = frozenset(
-    {Reason.BAD_SHAPE, Reason.NOT_FINITE, Reason.OUT_OF_RANGE, Reason.TOO_EXPENSIVE, Reason.MEMORY, Reason.CRASH}
-)
+    {
+        Reason.BAD_SHAPE, Reason.NOT_FINITE, Reason.OUT_OF_RANGE, Reason.TOO_EXPENSIVE, Reason.UNSTABLE, Reason.MEMORY,
+        Reason.CRASH,
+    }
+)  # fmt: skip
 CODE_REASONS = frozenset(
     {Reason.EVALUATOR_ERROR, Reason.BAD_SCORE, Reason.BAD_SHAPE, Reason.UNSTABLE, Reason.MEMORY, Reason.CRASH}
 )
@@ -36,16 +39,30 @@ ENDED = (OSError, asyncio.IncompleteReadError)  # raised by a link once its chil
 CallModel = Callable[[bytes], Awaitable[bytes]]  # CALL in, OUTPUT or REFUSAL out; raises no OSError
 
 
+@dataclass(frozen=True)
+class PipedModel:
+    """A model in a sandboxed worker, which reads a round's calls from the child's pipes.
+
+    `serve` hands the worker the pipes with a request of `call_limits`, and returns its response. It raises no OSError.
+    """
+
+    serve: Callable[[Child, bytes], Awaitable[bytes]]
+
+
 class Conversation:
     """The message exchange with one evaluator process: its job, its calls to the model, then its result."""
 
-    def __init__(self, job: RoundJob, call_model: CallModel) -> None:
+    def __init__(self, job: RoundJob) -> None:
         self._job = job
-        self._call_model = call_model
         self._is_sandboxed = False
-        self._calls_left = job.calls if job.has_goal else 2 * job.calls  # other formats allow for a run with noise
-        self._refusal: Reason | None = None  # a model error overrides whatever the owner's code reports
+        self._limiter = CallLimiter(job.calls, job.has_goal)
         self._last = b""
+
+    @property
+    def _refusal(self) -> Reason | None:
+        """The error of the first failed model call, which overrides whatever the owner's code reports."""
+        refusal = self._limiter.refusal
+        return _find_reason(refusal[1:], MODEL_REASONS) if refusal else None
 
     async def begin(self, link: Link) -> None:
         """Check that the child is sandboxed."""
@@ -53,15 +70,24 @@ class Conversation:
             _validate_greeting(await link.read_answer(max_bytes=MAX_GREETING_BYTES))
             self._is_sandboxed = True
 
-    async def hold(self, link: Link) -> None:
+    async def hold(self, link: Link, call_model: CallModel) -> None:
         """Send the child its job, and serve its model calls until it sends its result or exits."""
         if not self._is_sandboxed:
             return
         with suppress(*ENDED):
             await link.answer(*encode_round_job(self._job))
             while (message := await link.read_answer(max_bytes=MAX_MESSAGE_BYTES))[:1] == CALL_PREFIX:
-                await link.answer(await self.forward_model_call(message))
+                await link.answer(await self.forward_model_call(message, call_model))
             self._last = message
+
+    async def delegate(self, child: Child, model: PipedModel) -> None:
+        """Like `hold`, but the worker serves the calls. It sees neither the job nor the result."""
+        if not self._is_sandboxed:
+            return
+        with suppress(*ENDED):
+            await child.answer(*encode_round_job(replace(self._job, uses_pipes=True)))
+            self._limiter.refusal = await model.serve(child, SERVE_REQUEST.pack(self._job.calls, self._job.has_goal))
+            self._last = await child.read_answer(max_bytes=MAX_MESSAGE_BYTES)
 
     async def end_child(self, zygote: SandboxedProcess) -> int:
         """End the sandboxed evaluator process, and return the signal that killed it unexpectedly, or else 0.
@@ -73,19 +99,11 @@ class Conversation:
         await zygote.end_child()
         return 0
 
-    async def forward_model_call(self, call: bytes) -> bytes:
+    async def forward_model_call(self, call: bytes, call_model: CallModel) -> bytes:
         """Forward a call to the model, unless an earlier call failed or the call limit is exceeded."""
-        self._calls_left -= 1
-        is_noisy = call[1:2] == b"\1"
-        uses_second_budget = is_noisy and self._job.has_goal  # only forged calls can, as its engine has no noise
-        if self._refusal is None and (self._calls_left < 0 or uses_second_budget):
-            self._refusal = Reason.TOO_EXPENSIVE
-        if self._refusal is None:
-            answer = await self._call_model(call)
-            if answer[:1] == OUTPUT_PREFIX:
-                return answer
-            self._refusal = Reason.UNSTABLE if is_noisy else _find_reason(answer[1:], MODEL_REASONS)
-        return encode_error_response(self._refusal)
+        if not self._limiter.admit(call):
+            return self._limiter.refusal
+        return self._limiter.check(call, await call_model(call))
 
     def conclude(self, signal_number: int) -> tuple[Round, Micro]:
         """Return the child's result. Raises Invalid with the reason if it failed, or Retry if a signal killed it."""

@@ -2,16 +2,18 @@
 
     parent → child   job: random generator key 16 B | samples u32 | loss range f64, 0 for none |
                           row assignment key 16 B | round u16 | rounds u16, 0 for no assignment | is extended u8 |
-                          has a goal u8 | length of the evaluator's file u32 | length of the compiled packages u32 |
-                          the file | the compiled packages | its data set, if it has one
+                          has a goal u8 | calls over pipes u8 | length of the evaluator's file u32 |
+                          length of the compiled packages u32 | the file | the compiled packages |
+                          its data set, if it has one
     child → worker   CALL     noise u8 | arrays       noise is 1 for the stability check
     worker → child   OUTPUT   arrays
                      REFUSAL  reason code, ASCII      the model produced no output
     child → parent   RESULT   score i64 | score under noise i64 | losses, n × i64
                      FAILURE  reason code, ASCII | line feed | error text for the owner, UTF-8
 
-Numbers are little-endian. Each message is the body of a frame (`sandbox.frames`) and starts with its kind as a u8. The
-parent forwards calls and outputs without parsing them. Both ends are sandboxed and use the `arrays` encoding.
+Numbers are little-endian. Each message is the body of a frame (`sandbox.frames`) and starts with its kind as a u8.
+Calls and outputs use the `arrays` encoding. They travel over the round's own pipes if a sandboxed worker runs the
+model, and otherwise through the parent's socket.
 """
 
 import struct
@@ -28,7 +30,7 @@ from zarathustra.formats.versions import find_package_format, has_packages
 from zarathustra.scoring.jobs import INTEGER
 from zarathustra.scoring.metrics import Round
 
-JOB_HEADER = struct.Struct("<16sId16sHH??II")
+JOB_HEADER = struct.Struct("<16sId16sHH???II")
 MAX_MESSAGE_BYTES = 64 * 1024 * 1024  # a quarter of the child's memory
 WITH_PACKAGES = "WITH_PACKAGES"  # the environment variable that names a zygote's format with packages
 CPU_SECONDS = 5  # the child's limit, which does not include the model's time
@@ -75,10 +77,11 @@ class RoundJob:
     source: bytes
     data: bytes = b""
     deal: Deal | None = None
-    calls: int = MAX_CALLS  # maximum number of model calls, enforced by the parent
+    calls: int = MAX_CALLS  # maximum number of model calls; see `call_limits`
     is_extended: bool = False  # see `formats.python_evaluator`
     has_goal: bool = False
     compiled: bytes = b""  # the code of an evaluator's packages; see `packed.rounds`
+    uses_pipes: bool = False  # whether model calls go straight to the worker
 
     @property
     def has_packages(self) -> bool:
@@ -96,7 +99,7 @@ def encode_round_job(job: RoundJob) -> tuple[bytes, bytes]:
     """Encode the job in two parts, so that the data set is not copied."""
     deal = job.deal or NO_DEAL
     dealt = deal.key, deal.number, deal.rounds
-    flags = job.is_extended, job.has_goal
+    flags = job.is_extended, job.has_goal, job.uses_pipes
     lengths = len(job.source), len(job.compiled)
     header = JOB_HEADER.pack(job.key, job.samples, job.loss_range or 0.0, *dealt, *flags, *lengths)
     return header + job.source + job.compiled, job.data
@@ -104,7 +107,7 @@ def encode_round_job(job: RoundJob) -> tuple[bytes, bytes]:
 
 def parse_round_job(body: bytes) -> RoundJob:
     *settings, source_length, compiled_length = JOB_HEADER.unpack_from(body)
-    key, samples, loss_range, *dealt, is_extended, has_goal = settings
+    key, samples, loss_range, *dealt, is_extended, has_goal, uses_pipes = settings
     deal, compiled_start = Deal(*dealt), JOB_HEADER.size + source_length
     data_start = compiled_start + compiled_length
     source, compiled, data = body[JOB_HEADER.size : compiled_start], body[compiled_start:data_start], body[data_start:]
@@ -118,6 +121,7 @@ def parse_round_job(body: bytes) -> RoundJob:
         is_extended=is_extended,
         has_goal=has_goal,
         compiled=compiled,
+        uses_pipes=uses_pipes,
     )
 
 

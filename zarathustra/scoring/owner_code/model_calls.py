@@ -1,4 +1,4 @@
-"""The evaluator's side of a model call: encodes the inputs, sends them to the parent and decodes the outputs."""
+"""The evaluator's side of a model call: encodes the inputs, sends them to the model and decodes the outputs."""
 
 from collections.abc import Callable
 

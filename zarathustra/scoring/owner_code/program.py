@@ -25,7 +25,7 @@ from zarathustra.formats.evaluators.data_set import read_arrays, sample_row_indi
 from zarathustra.formats.evaluators.random_stream import RandomStream
 from zarathustra.formats.packages.contents import TENSOR
 from zarathustra.formats.python_imports import GOAL_IMPORTS, is_scipy
-from zarathustra.sandbox.frames import Receiver, write_answer
+from zarathustra.sandbox.frames import Pipes, Receiver, write_answer
 from zarathustra.scoring.metrics import Round, score_losses, to_micro
 from zarathustra.scoring.owner_code.arrays import Array
 from zarathustra.scoring.owner_code.messages import Kind, RoundJob, encode_result, parse_round_job
@@ -53,11 +53,16 @@ def run_job(job: RoundJob, exchange: Exchange, names: Mapping[str, object] | Non
     return encode_result(official, noisy)
 
 
-def serve(descriptor: int, run: RunJob = run_job) -> None:
+def serve(descriptor: int, *pipe_descriptors: int, run: RunJob = run_job) -> None:
     """Run the job that arrives on `descriptor`, and respond with its result or the reason why it failed."""
     receiver = Receiver(descriptor)
     job = parse_round_job(receiver.read_answer())
-    write_answer(descriptor, respond(job, partial(_exchange, descriptor, receiver), run))
+    if job.uses_pipes:
+        with Pipes(*pipe_descriptors) as pipes:  # closing them tells the worker that the round is over
+            response = respond(job, partial(_exchange, pipes.send, pipes.receive), run)
+    else:
+        response = respond(job, partial(_exchange, partial(write_answer, descriptor), receiver.read_answer), run)
+    write_answer(descriptor, response)
 
 
 def respond(job: RoundJob, exchange: Exchange, run: RunJob = run_job) -> bytes:
@@ -68,9 +73,9 @@ def respond(job: RoundJob, exchange: Exchange, run: RunJob = run_job) -> bytes:
         return encode_failure(error)
 
 
-def _exchange(descriptor: int, receiver: Receiver, call: bytes) -> bytes:
-    write_answer(descriptor, call)
-    return receiver.read_answer()
+def _exchange(send: Callable[[bytes], None], receive: Callable[[], bytes], call: bytes) -> bytes:
+    send(call)
+    return receive()
 
 
 def warm_up() -> None:

@@ -1,11 +1,10 @@
-"""Runs each round of a Python evaluator in a sandboxed child process, and forwards its calls to the model."""
+"""Runs each round of a Python evaluator in a sandboxed child process, and connects it to the model."""
 
 import asyncio
 import platform
 import sys
 from collections.abc import Awaitable, Callable, Mapping
 from dataclasses import replace
-from functools import partial
 from typing import Self
 
 from zarathustra.core.errors import Invalid, Retry
@@ -15,10 +14,10 @@ from zarathustra.core.sub_seeds import sub_seed
 from zarathustra.core.types import Micro
 from zarathustra.formats.evaluators.evaluator import DEALING
 from zarathustra.formats.python_evaluator import MAX_CALLS, PythonEvaluator
-from zarathustra.sandbox.process import Link, SandboxedProcess, run_in_thread, start_sandboxed
+from zarathustra.sandbox.process import Child, SandboxedProcess, start_sandboxed
 from zarathustra.scoring.jobs import ScoringJob
 from zarathustra.scoring.metrics import NANO, Round, build_failed_round, join_rounds, validate_stability
-from zarathustra.scoring.owner_code.conversation import ENDED, CallModel, Conversation
+from zarathustra.scoring.owner_code.conversation import ENDED, CallModel, Conversation, PipedModel
 from zarathustra.scoring.owner_code.messages import COMPILED_PREFIX, OUTPUT_PREFIX, WITH_PACKAGES, Deal, RoundJob
 from zarathustra.scoring.worker_environment import PINS
 from zarathustra.telemetry.status_line import report_rounds
@@ -58,7 +57,7 @@ class OwnerCode:
         self._environment = environment
         self._round_seconds = round_seconds
         self._zygote: SandboxedProcess | None = None
-        self._next: Link | None = None  # the next round's child, which starts up while this round runs
+        self._next: Child | None = None  # the next round's child, which starts up while this round runs
 
     async def __aenter__(self) -> Self:
         return self
@@ -86,11 +85,10 @@ class OwnerCode:
         self,
         scoring: ScoringJob,
         declared: PythonEvaluator,
-        call_model: CallModel,
+        model: CallModel | PipedModel,
         *,
         is_bit_exact: bool = False,
         rounds: range | None = None,
-        worker: Link | None = None,
         model_seconds: float = 0.0,
         reset_budget: ResetBudget | None = None,
     ) -> ModelRun:
@@ -114,7 +112,7 @@ class OwnerCode:
             if overrun and reset_budget:
                 await reset_budget()
             try:
-                official, noisy = await self.run_round(job, call_model, worker=worker, model_seconds=model_seconds)
+                official, noisy = await self.run_round(job, model, model_seconds=model_seconds)
             except Invalid as error:
                 if not scoring.skips_failed_rounds or error.reason in unskippable:
                     raise
@@ -139,27 +137,28 @@ class OwnerCode:
         )
 
     async def run_round(
-        self, job: RoundJob, call_model: CallModel, *, worker: Link | None = None, model_seconds: float = 0.0
+        self, job: RoundJob, model: CallModel | PipedModel, *, model_seconds: float = 0.0
     ) -> tuple[Round, Micro]:
         """Run one round of the evaluator in a new child.
 
-        Unless the engine is exact, the child repeats it with noise. If `call_model` awaits nothing but the link
-        `worker`, pass that to have a thread forward the calls. `model_seconds` extends the round's time limit.
+        Unless the engine is exact, the child repeats it with noise. `model_seconds` extends the round's time limit.
 
         Raises Invalid with the reason if the round fails; its `detail` gives the line in the owner's code. Raises Retry
-        with one of `MACHINE_REASONS` if this machine cannot finish the round. Exceptions from `call_model` propagate.
+        with one of `MACHINE_REASONS` if this machine cannot finish the round. Exceptions from `model` propagate.
         """
         zygote = await self.start()
-        conversation = Conversation(job, call_model)
+        conversation = Conversation(job)
         seconds = compute_round_seconds(job.calls, self._round_seconds) + model_seconds
         has_ended = False
         try:
             async with asyncio.timeout(seconds):
-                with self._next or await zygote.fork() as link:
-                    await conversation.begin(link)
+                with self._next or await zygote.fork() as child:
+                    await conversation.begin(child)
                     self._next = await zygote.fork()
-                    hold = partial(conversation.hold, link)
-                    await (hold() if worker is None else run_in_thread(hold, [link, worker]))
+                    if isinstance(model, PipedModel):
+                        await conversation.delegate(child, model)
+                    else:
+                        await conversation.hold(child, model)
                 signal_number = await conversation.end_child(zygote)
             has_ended = True
         except TimeoutError as error:
@@ -181,12 +180,12 @@ class PackedCode(OwnerCode):
         self._data = self._compiled = b""  # of the last job
 
     async def run_round(
-        self, job: RoundJob, call_model: CallModel, *, worker: Link | None = None, model_seconds: float = 0.0
+        self, job: RoundJob, model: CallModel | PipedModel, *, model_seconds: float = 0.0
     ) -> tuple[Round, Micro]:
         if job.data != self._data:
             self._compiled, self._data = await self._compile(job), job.data
         job = replace(job, compiled=self._compiled)
-        return await super().run_round(job, call_model, worker=worker, model_seconds=model_seconds)
+        return await super().run_round(job, model, model_seconds=model_seconds)
 
     async def _compile(self, job: RoundJob) -> bytes:
         """Return the compiled packages, which only sandboxed processes may parse."""

@@ -14,7 +14,7 @@ from zarathustra.core.types import Micro
 from zarathustra.sandbox.process import PACKAGE_ROOT, Link
 from zarathustra.scoring.metrics import Round
 from zarathustra.scoring.owner_code import program
-from zarathustra.scoring.owner_code.conversation import ENDED, CallModel, Conversation
+from zarathustra.scoring.owner_code.conversation import ENDED, CallModel, Conversation, PipedModel
 from zarathustra.scoring.owner_code.messages import MAX_MESSAGE_BYTES, RoundJob
 from zarathustra.scoring.owner_code.packed import trusted_child
 from zarathustra.scoring.owner_code.packed.trusted_child import WITH_SCIPY, ImportReport
@@ -48,11 +48,13 @@ class TrustedCode(OwnerCode):
             await process.wait()
 
     async def run_round(
-        self, job: RoundJob, call_model: CallModel, *, worker: Link | None = None, model_seconds: float = 0.0
+        self, job: RoundJob, model: CallModel | PipedModel, *, model_seconds: float = 0.0
     ) -> tuple[Round, Micro]:
-        conversation = Conversation(job, call_model)
+        if isinstance(model, PipedModel):
+            raise TypeError("only a sandboxed evaluator has pipes to a worker")
+        conversation = Conversation(job)
         if job.has_packages:
-            await self._hold_with_child(conversation, job.package_format)
+            await self._hold_with_child(conversation, model, job.package_format)
             return conversation.conclude(0)
 
         is_over = threading.Event()
@@ -60,7 +62,7 @@ class TrustedCode(OwnerCode):
         async def forward(call: bytes) -> bytes:
             if is_over.is_set():  # a cancelled round ends at its next call, because a thread cannot be stopped
                 raise asyncio.CancelledError
-            return await conversation.forward_model_call(call)
+            return await conversation.forward_model_call(call, model)
 
         def respond() -> bytes:
             with program.restoring_process(), asyncio.Runner() as runner:
@@ -71,12 +73,12 @@ class TrustedCode(OwnerCode):
         finally:
             is_over.set()
 
-    async def _hold_with_child(self, conversation: Conversation, package_format: str) -> None:
+    async def _hold_with_child(self, conversation: Conversation, model: CallModel, package_format: str) -> None:
         self._child = self._child or await self._start_child(package_format)
         link, has_ended = self._child[1], False
         try:
             await conversation.begin(link)
-            await conversation.hold(link)
+            await conversation.hold(link, model)
             self.report = ImportReport(**json.loads(await link.read_answer(max_bytes=MAX_MESSAGE_BYTES)))
             has_ended = True
         except ENDED as error:

@@ -19,7 +19,6 @@ from zarathustra.scoring.dispatcher import Dispatcher, Engine, find_reason
 from zarathustra.scoring.evaluation import Score
 from zarathustra.scoring.jobs import (
     ScoringJob,
-    encode_call,
     encode_worker_request,
     parse_evaluator_settings,
     parse_slices,
@@ -73,7 +72,7 @@ async def score_unsandboxed(job: ScoringJob, code: OwnerCode | None = None) -> M
         raise Retry(Reason.NO_SCIPY, "this project's evaluator needs scipy")
 
     async def call_model(message: bytes) -> bytes:
-        return dispatcher.answer(io.BytesIO(b"".join(encode_call(message))).read)
+        return dispatcher.answer_call(message)
 
     async def reset_budget() -> None:
         dispatcher.answer(io.BytesIO(b"".join(encode_worker_request(range(1)))).read)

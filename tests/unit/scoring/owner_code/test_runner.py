@@ -12,7 +12,7 @@ from zarathustra.formats.python_evaluator import MAX_CALLS, PythonEvaluator
 from zarathustra.sandbox.frames import encode_greeting
 from zarathustra.sandbox.process import Link
 from zarathustra.scoring.jobs import ScoringJob, encode_error_response
-from zarathustra.scoring.owner_code.conversation import Conversation, clean_detail
+from zarathustra.scoring.owner_code.conversation import CallModel, Conversation, clean_detail
 from zarathustra.scoring.owner_code.messages import Kind, RoundJob
 from zarathustra.scoring.owner_code.runner import build_round_job
 
@@ -36,9 +36,9 @@ class FakeLink(Link):
         self.heard.append(body + more)
 
 
-async def talk(conversation: Conversation, link: Link) -> None:
+async def talk(conversation: Conversation, model: CallModel, link: Link) -> None:
     await conversation.begin(link)
-    await conversation.hold(link)
+    await conversation.hold(link, model)
 
 
 async def compute(_: bytes) -> bytes:
@@ -61,8 +61,8 @@ async def refuse(_: bytes) -> bytes:
 async def test_missing_result_is_classified_by_how_the_child_exited(
     signal_number: int, error: type[Exception], reason: Reason
 ) -> None:
-    conversation = Conversation(JOB, compute)
-    await talk(conversation, FakeLink())
+    conversation = Conversation(JOB)
+    await talk(conversation, compute, FakeLink())
     with pytest.raises(error) as caught:
         conversation.conclude(signal_number)
     assert getattr(caught.value, "reason", None) is reason
@@ -70,30 +70,30 @@ async def test_missing_result_is_classified_by_how_the_child_exited(
 
 @pytest.mark.parametrize(("call", "reason"), [(CALL, Reason.NOT_FINITE), (NOISY_CALL, Reason.UNSTABLE)])
 async def test_model_error_is_reported_if_the_child_then_exits_normally(call: bytes, reason: Reason) -> None:
-    conversation = Conversation(JOB, refuse)
-    await talk(conversation, FakeLink(call))
+    conversation = Conversation(JOB)
+    await talk(conversation, refuse, FakeLink(call))
     with pytest.raises(Invalid, match=f"^{reason.code}:"):
         conversation.conclude(0)
 
 
 async def test_model_calls_are_served_up_to_the_limit_for_both_runs() -> None:
     link = FakeLink(*[CALL] * (2 * MAX_CALLS + 1))
-    await talk(Conversation(JOB, compute), link)
+    await talk(Conversation(JOB), compute, link)
     _, *answers = link.heard
     assert answers == [OUTPUT] * (2 * MAX_CALLS) + [encode_error_response(Reason.TOO_EXPENSIVE)]
 
 
 async def test_result_sent_after_a_model_error_adds_no_detail() -> None:
-    conversation = Conversation(JOB, refuse)
-    await talk(conversation, FakeLink(CALL, bytes([Kind.RESULT]) + b"\n" + b"a" * 15))
+    conversation = Conversation(JOB)
+    await talk(conversation, refuse, FakeLink(CALL, bytes([Kind.RESULT]) + b"\n" + b"a" * 15))
     with pytest.raises(Invalid) as caught:
         conversation.conclude(0)
     assert (caught.value.reason, caught.value.details) == (Reason.NOT_FINITE, {"detail": ""})
 
 
 async def test_first_error_is_reported_if_calls_continue_after_it() -> None:
-    conversation = Conversation(JOB, refuse)
-    await talk(conversation, FakeLink(*[CALL] * (2 * MAX_CALLS + 1)))
+    conversation = Conversation(JOB)
+    await talk(conversation, refuse, FakeLink(*[CALL] * (2 * MAX_CALLS + 1)))
     with pytest.raises(Invalid, match=r"^not_finite:"):
         conversation.conclude(0)
 
@@ -102,7 +102,7 @@ async def test_child_without_a_sandbox_gets_no_job() -> None:
     link = FakeLink()
     link.said = [encode_greeting({"message": "no Landlock"})]
     with pytest.raises(Retry) as caught:
-        await talk(Conversation(JOB, compute), link)
+        await talk(Conversation(JOB), compute, link)
     assert (caught.value.reason, link.heard) == (Reason.SANDBOX_UNAVAILABLE, [])
 
 

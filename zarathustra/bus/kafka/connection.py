@@ -12,18 +12,15 @@ from contextlib import contextmanager, suppress
 from copy import copy
 from functools import partial
 from pathlib import Path
-from types import SimpleNamespace
 from typing import Any, Final
 
 from aiokafka import client, conn
 from aiokafka.abc import AbstractTokenProvider
 from aiokafka.admin import client as admin_client
-from aiokafka.consumer.group_coordinator import GroupCoordinator
 from aiokafka.errors import (
     BrokerResponseError,
     CommitFailedError,
     IllegalStateError,
-    InconsistentGroupProtocolError,
     InvalidProducerIdMapping,
     KafkaError,
     KafkaTimeoutError,
@@ -32,7 +29,6 @@ from aiokafka.errors import (
     ProducerFenced,
     RecordTooLargeError,
 )
-from aiokafka.protocol.group import JoinGroupRequest
 from aiokafka.protocol.metadata import MetadataRequest
 
 from zarathustra.bus.kafka.access import BusAccess
@@ -44,7 +40,6 @@ IDLE_MS: Final = 180_000  # Azure drops idle connections after 240 s, which woul
 CANNOT_CONNECT: Final = "cannot connect to Kafka"
 _ask_known_brokers = client.AIOKafkaClient._metadata_update
 _ask_for_coordinator = client.AIOKafkaClient.coordinator_lookup
-_send_to_coordinator = GroupCoordinator._send_req
 
 
 class TokenFile(AbstractTokenProvider):  # type: ignore[misc]  # aiokafka has no types
@@ -142,7 +137,6 @@ def build_options(access: BusAccess) -> dict[str, Any]:
     wait_for_fenced_brokers()
     client.create_conn = _connect
     client.AIOKafkaClient._metadata_update = _find_brokers
-    GroupCoordinator._send_req = _skip_partial_joins
     options: dict[str, Any] = {
         "bootstrap_servers": access.bootstrap_servers,
         "request_timeout_ms": REQUEST_TIMEOUT_MS,
@@ -185,17 +179,6 @@ async def _find_brokers(self: Any, cluster: Any, topics: Any) -> bool:
             self.cluster._brokers = search.cluster._brokers or self.cluster._brokers
             is_known = await _ask_known_brokers(self, cluster, topics)
     return bool(is_known)
-
-
-async def _skip_partial_joins(self: Any, request: Any) -> Any:
-    """Send a request to the group coordinator, unless it is a JoinGroup that lacks some of the consumer's assignors.
-
-    aiokafka joins once for each assignor, with a growing list, and uses only the last response. Every changed list
-    starts a rebalance, so two members that are out of step can interrupt each other's joins forever.
-    """
-    if isinstance(request, JoinGroupRequest) and len(request._group_protocols) < len(self._assignors):
-        return SimpleNamespace(error_code=InconsistentGroupProtocolError.errno)
-    return await _send_to_coordinator(self, request)
 
 
 async def start_client(client: Any, access: BusAccess) -> None:

@@ -4,7 +4,7 @@ import json
 from pathlib import Path
 
 from devnet.contributor import open_account
-from tests.kit.containers.release import NAME, build_image, deploy, forward, kubectl, open_namespace
+from tests.kit.containers.release import NAME, PODS, build_image, deploy, forward, kubectl, open_namespace
 from tests.kit.containers.terminal import IMAGE_REPOSITORY, IMAGE_TAG, run, wait_until_empty
 from tests.kit.containers.website import fetch_page
 from tests.kit.helm import CHART
@@ -72,6 +72,7 @@ async def test_idle_network_of_0_2_keeps_its_disks_and_pays_after_an_upgrade(tmp
         disks = list_disks()
         assert disks
 
+        kubectl("delete", "deployments", PODS, "--cascade=foreground")  # only adjacent releases run side by side
         deploy(NO_RELAYER, NO_CONTRIBUTOR, "--wait-for-jobs")
 
         assert list_disks() >= disks

@@ -89,8 +89,10 @@ class Program:
     """The functions that `step` and `reset` can call, and their stores."""
 
     def __init__(self, sources: Iterable[str]) -> None:
-        self.functions = _find_reachable([ast.parse(source) for source in sources])
-        self.stores = [store for function in self.functions for store in _iter_stores(function)]
+        trees = [ast.parse(source) for source in sources]
+        self.functions = _find_reachable(trees)
+        keys = _list_string_keys(trees)
+        self.stores = [store for function in self.functions for store in _iter_stores(function, keys)]
 
     def list_thresholds(self) -> list[float]:
         """Return the numbers with which the code compares, or by which it divides."""
@@ -167,7 +169,14 @@ def _iter_statements(
             yield from _iter_statements(ast.iter_child_nodes(node), guards)
 
 
-def _iter_stores(function: Function) -> Iterator[Store]:
+def _list_string_keys(trees: Iterable[ast.Module]) -> list[str]:
+    """Return the keys of all dictionaries in some code, such as the settings of a curriculum's stages."""
+    keys = [key for tree in trees for node in ast.walk(tree) if isinstance(node, ast.Dict) for key in node.keys]
+    return sorted({key.value for key in keys if isinstance(key, ast.Constant) and isinstance(key.value, str)})
+
+
+def _iter_stores(function: Function, keys: Iterable[str]) -> Iterator[Store]:
+    """Yield a function's stores. An attribute whose name is computed can be any of the `keys`."""
     for node, guards in _iter_statements(function.node.body, ()):
         match node:
             case ast.Assign(targets=targets, value=value):
@@ -179,6 +188,26 @@ def _iter_stores(function: Function) -> Iterator[Store]:
             match call:
                 case ast.Call(func=ast.Attribute(value=container, attr=method)) if method in UPDATING_METHODS:
                     yield Store(function, container, call, guards, is_element=True, is_augmented=True)
+                case ast.Call(func=ast.Name(id="setattr"), args=[owner, name, value]):
+                    yield from _iter_named_stores(function, owner, name, value, guards, keys)
+                case ast.Call(func=ast.Attribute(attr="set_wrapper_attr"), args=[name, value]):
+                    yield from _iter_named_stores(function, ast.Name("env"), name, value, guards, keys)
+
+
+def _iter_named_stores(
+    function: Function,
+    owner: ast.expr,
+    name: ast.expr,
+    value: ast.expr,
+    guards: tuple[ast.expr, ...],
+    keys: Iterable[str],
+) -> Iterator[Store]:
+    if isinstance(name, ast.Constant):
+        keys = [str(name.value)]
+    elif "options" in list_names(function.node.body):  # operators pass none to `reset`
+        return
+    for key in keys:
+        yield Store(function, ast.Attribute(owner, key), value, guards, is_element=False, is_augmented=False)
 
 
 def _unpack(

@@ -76,6 +76,9 @@ def check(reset="", step="", reward="reward"):
         ("level", "", "STATE['level'] += won", "STATE['level']"),
         ("LEVEL", "", "LEVEL += won", "LEVEL"),
         ("level", "", "if won: self.set_level(2)", "self.level"),
+        ("level", "", "if won: setattr(self, 'level', 2)", "self.level"),
+        ("level", "", "if won: self.set_wrapper_attr('level', 2)", "self.level"),
+        ("level", "", "if won: [setattr(self, name, value) for name, value in STATE.items()]", "self.level"),
     ],
 )
 def test_state_behind_a_gate_is_refused(name, reset, step, reward):
@@ -94,6 +97,8 @@ def test_state_behind_a_gate_is_refused(name, reset, step, reward):
         pytest.param("", "if action not in self.cache: self.cache[action] = action", "self.cache[action]", id="memo"),
         pytest.param("", "if np.isnan(self.known[action]): self.known[action] = 2", "self.known[action]", id="array"),
         pytest.param("if options: self.level = options['level']", "", "self.level", id="options"),
+        pytest.param("[setattr(self, k, v) for k, v in (options or {}).items()]", "", "self.level", id="named options"),
+        pytest.param("[setattr(self, k, v) for k, v in STATE.items()]", "", "self.level", id="restored by name"),
         pytest.param("", "if self.has_curriculum and won: self.level += 1", "self.level", id="disabled curriculum"),
         pytest.param("", "if won: last = 1; self.last = last; reward = self.last", "reward", id="scratch"),
         pytest.param("", "STATE['level'] += 1", "STATE['size'] + self.level", id="settings"),

@@ -146,7 +146,7 @@ def test_shift_to_the_level_of_a_later_period_wins_nothing() -> None:
     ("levels", "cure"),
     [
         (np.full(2_000, 3), "predict a change from the last known value"),
-        (np.repeat([3, -3] * 40, 25), "hide more rows, or pass `invited=True`"),
+        (np.repeat([3, -3] * 40, 25), "last known value, or pass `invited=True`"),
     ],
     ids=["another level", "changing levels"],
 )

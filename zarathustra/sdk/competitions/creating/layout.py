@@ -156,7 +156,7 @@ def _keep_earlier_split(labelled: _Labelled, new: Split, *, most: int, outputs: 
             kept = keep_split(
                 rows, subsets, None, options, inputs=labelled.inputs, most=most, outputs=outputs, seed=seed
             )
-            note = f"kept from {path.name}, which has almost the same rows. New and changed rows are public"
+            note = f"kept from {path.name}, which has almost the same rows. Rows with new inputs are public"
             return replace(kept, notes={**kept.notes, "earlier split": note})
     return new
 

@@ -109,18 +109,25 @@ def object_to_large_margin(luck: Luck, validation: Validation, measure: Measure,
         f"Nobody is likely to win: the margin against luck is {measure.format_gain(luck.margin)} in {measure.name}, "
         f"and a realistic gain is at most {measure.format_gain(limit)}. "
     )
-    cures = ["hide more rows"]
-    if round_gain_up(luck.calibration) > limit:  # neither more rows nor fewer entries remove this part
+    is_level = round_gain_up(luck.calibration) > limit  # neither more rows nor fewer entries remove this part
+    if is_level:
         text += "Merely shifting or scaling the baseline's predictions gains more than that on the hidden rows. "
-        cures = ["pass a `model` (--model) that predicts their level"]
-        if options.time:
-            cures.append("predict a change from the last known value, or train on a period that is more like theirs")
-    else:
-        cures += (
-            ["score by `metric='log-loss'` (--metric log-loss)"] if get_metric(measure.metric).uses_top_class else []
-        )
-        cures += [] if options.is_invited else ["pass `invited=True` (--invited)"]
-    stated = f"set `margin` in terms.toml to {limit / ONE:f} or less, with which a variation of the baseline can win"
+    # By time, more hidden rows reach further from the training period, which can raise the margin.
+    cures = (
+        ["pass a `model` (--model) that predicts the hidden rows' level"]
+        if is_level or options.time
+        else ["hide more rows"]
+    )
+    if options.time:
+        cures.append("predict a change from the last known value")
+    if not is_level and get_metric(measure.metric).uses_top_class:
+        cures.append("score by `metric='log-loss'` (--metric log-loss)")
+    if not is_level and not options.is_invited:
+        cures.append("pass `invited=True` (--invited)")
+    stated = (
+        f"set `margin` in terms.toml to {limit / ONE:f} or less, in the contracts' unit, with which a variation of the "
+        "baseline can win"
+    )
     return [LargeMargin(f"{text}To lower the margin, {', or '.join(cures)}. Otherwise, {stated}.", limit)]
 
 

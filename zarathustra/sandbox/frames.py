@@ -85,10 +85,10 @@ def encode_greeting(content: Mapping[str, object]) -> bytes:
 
 
 def write_answer(descriptor: int, body: bytes) -> None:
-    # Send a short response in a single write, because each write wakes the parent. Do not copy a long one.
-    write_all(descriptor, ANSWER_HEADER.pack(len(body)) + body[:BUFFER_BYTES])
-    if len(body) > BUFFER_BYTES:
-        write_all(descriptor, memoryview(body)[BUFFER_BYTES:])
+    # Send a short response in a single write, because each write wakes the parent.
+    write_all(descriptor, ANSWER_HEADER.pack(len(body)) + body[:READ_BYTES])
+    if len(body) > READ_BYTES:
+        write_all(descriptor, memoryview(body)[READ_BYTES:])
 
 
 def read_answer(descriptor: int) -> bytes:

@@ -20,6 +20,7 @@ from zarathustra.sandbox.support import SECCOMP_ONLY_VARIABLE, announce_missing_
 
 PACKAGE_ROOT = Path(__file__).resolve().parents[2]
 SEND_BYTES = 1 << 18
+PIPE_BYTES = 1 << 19  # from a child to its worker; a longer message costs two task switches each time the pipe is full
 START_SECONDS = 120.0  # importing torch takes 4 s with a warm disk cache, much longer without
 
 
@@ -110,7 +111,11 @@ class SandboxedProcess:
 
     async def ask_to_serve(self, child: Child, request: bytes, *, max_bytes: int) -> bytes:
         """Like `ask`, for a short request that hands the worker the pipes to `child`."""
+        import fcntl  # clients on Windows import this module too
+
         self._awaits_response = True
+        with suppress(OSError):  # the user's quota of pipe memory is used up
+            fcntl.fcntl(child.pipes[0], fcntl.F_SETPIPE_SZ, PIPE_BYTES)
         socket.send_fds(self._connection, [request], child.pipes)
         child.close_pipes()  # or the child would not notice when the worker closes them
         return await self._read_response(max_bytes)

@@ -19,7 +19,7 @@ from zarathustra.scoring.owner_code.arrays import Array, MessageBuffer, encode_a
 from zarathustra.scoring.owner_code.messages import CALL_PREFIX, MAX_MESSAGE_BYTES, OUTPUT_PREFIX
 
 MAX_INTEGER = 2.0**62
-MAX_REPEATED_BYTES = 1 << 20  # of a call and its answer; in larger ones, the fixed cost does not matter
+MAX_REPEATED_BYTES = 1 << 17  # of a call and its answer; for more, the extra copy costs what the shortcut saves
 
 Compute = Callable[[Samples, bool], Outputs]  # `True` requests the stability check's noise, if the engine has it
 

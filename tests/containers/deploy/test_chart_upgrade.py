@@ -33,11 +33,11 @@ async def test_rolling_upgrade_from_the_previous_release_loses_no_vote_and_pays_
         build_image()
         deploy(f"--set=images.runtime.tag={PREVIOUS_TAG}", NO_CONTRIBUTOR, chart=build_release(LAST_RELEASE, tmp_path))
         await release.pay_during(upgrade_in_turn)
-        saved_by_a_user = release.read_network()
+        old, saved_by_a_user = await release.publish(), release.read_network()
 
         deploy(f"--set=testnet.addMarket={NEWEST.name}", "--wait-for-jobs")
 
-        old = await release.pay_during(lambda: None, network=saved_by_a_user)
+        await release.pay(old, saved_by_a_user, lambda: None)
         new = await release.pay_during(lambda: run("helm", "test", NAME, "--timeout=15m"))
         assert (market_of(old), market_of(new)) == (0, 1)
         async with open_account(release.read_network(), "test owner") as owner:

@@ -55,14 +55,20 @@ class Release:
         text = kubectl("get", "configmap", f"{NAME}-deployment", r"--output=jsonpath={.data.network\.json}")
         return replace(parse_network_file(text, ROOT).network, rpc_urls=(self.chain_url,), ipfs_api_url=self.store_url)
 
-    async def pay_during(self, disruption: Callable[[], object], *, network: Network | None = None) -> ProjectId:
-        """Submit a model to a new project, keep opening tasks while `disruption` runs, and return that project.
+    async def publish(self) -> ProjectId:
+        """Publish a project. After an upgrade, the first request through a forwarded port can fail."""
+        network = self.read_network()
+        return await asyncio.wait_for(wait_until_answered(lambda: _publish(network)), DEADLINE_S)
 
-        Assert that the model is paid and the audit passes. `network` replaces the current network file.
-        """
-        network = network or self.read_network()
+    async def pay_during(self, disruption: Callable[[], object]) -> ProjectId:
+        """Do `pay` in a new project, and return that project."""
+        project_id = await self.publish()
+        await self.pay(project_id, self.read_network(), disruption)
+        return project_id
+
+    async def pay(self, project_id: ProjectId, network: Network, disruption: Callable[[], object]) -> None:
+        """Submit a model, and keep opening tasks during `disruption`. Assert that it is paid and the audit passes."""
         async with asyncio.timeout(3 * DEADLINE_S):
-            project_id = await _publish(network)
             await self.wait_until_settled()
             async with open_account(network, "test contributor") as contributor:
                 index = await submit_model(contributor, project_id)
@@ -76,7 +82,6 @@ class Release:
                 await collect_reward(contributor, project_id, index)
                 assert await contributor.reader.market.fetch_balance(contributor.address) > before
         self.audit()
-        return project_id
 
     async def wait_until_settled(self) -> None:
         """Wait until the baseline of every project is evaluated."""

@@ -196,13 +196,14 @@ def set_aside_leaderboard(
     """
     rows = split.public
     share = int(LEADERBOARD_SHARE * (len(rows) + len(split.hidden)))
-    count = min(share, count_max_leaderboard_rows(outputs), len(split.hidden), int(MAX_MOVED_SHARE * len(rows)))
+    max_rows = min(count_max_leaderboard_rows(outputs), len(split.hidden))
+    count = min(share, max_rows, int(MAX_MOVED_SHARE * len(rows)))
     if count < minimums.leaderboard_rows:
         return split
     if groups is None and times is None:
-        sample = split_at_random(rows, classes, count, equal=equal)
-        is_enough = len(sample.hidden) >= minimums.leaderboard_rows
-        return replace(split, public=sample.public, leaderboard=sample.hidden) if is_enough else split
+        sample = split_at_random(rows, classes, count, equal=equal, min_rows=minimums.leaderboard_rows)
+        fits = minimums.leaderboard_rows <= len(sample.hidden) <= max_rows
+        return replace(split, public=sample.public, leaderboard=sample.hidden) if fits else split
     if groups is not None:
         is_chosen = _choose_small_groups(groups, count, minimums.leaderboard_groups)
     elif times is not None:

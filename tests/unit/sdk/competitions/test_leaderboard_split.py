@@ -11,7 +11,7 @@ from safetensors.numpy import load
 
 from tests.kit.table_competitions import create
 from zarathustra.core.errors import Invalid
-from zarathustra.datasets.splits import Split
+from zarathustra.datasets.splits import Split, set_aside_leaderboard
 from zarathustra.drafting.options import Options
 from zarathustra.drafting.splitting import split_rows
 from zarathustra.formats.metadata import parse_metadata
@@ -97,6 +97,13 @@ def test_baseline_predicts_the_leaderboard_rows_far_better_than_chance(kind: str
     data = tmp_path / "images.npz" if kind == "images" else pd.DataFrame({"a": pixels[:, 0, 0], "y": classes})
     draft = create(tmp_path, data, prize="1 ETH", metric="accuracy", has_classes=True, is_fixed=True, kept=["a"]).draft
     files = draft.artefacts
-    predictions = predict_rows(files.spec, files.parameters, files.leaderboard, rows=200)
-    public = build_public_split(files.spec, draft.leaderboard_labels, 200)
+    rows = parse_metadata(files.metadata).leaderboard.rows  # equal rows stay together, so it can exceed 200
+    predictions = predict_rows(files.spec, files.parameters, files.leaderboard, rows=rows)
+    public = build_public_split(files.spec, draft.leaderboard_labels, rows)
     assert public.score(predictions) > 700_000
+
+
+def test_equal_rows_that_cannot_add_up_to_the_smallest_leaderboard_give_a_larger_one() -> None:
+    split = Split(public=np.arange(1_400), hidden=np.arange(1_400, 2_000))
+    with_leaderboard = set_aside_leaderboard(split, outputs=1, equal=split.public // 7)
+    assert len(with_leaderboard.leaderboard) == 203

@@ -68,7 +68,7 @@ async def test_contributor_sees_the_best_paying_project_first_and_enters_it(tmp_
         await tab.click("text=large prize")
         await arrive(tab, INVITATION)
         await tab.click("text=Enter a model")
-        await arrive(tab, "Invalid, or not revealed in time loses 0.2 ETH")
+        await arrive(tab, "Below your price, worse, invalid, or not offered in time loses 0.05 ETH")
 
 
 async def test_contributor_finds_out_why_a_submission_was_rejected(tmp_path: Path, width: int) -> None:

@@ -117,9 +117,8 @@ async def test_unmodified_training_script_produces_a_scorable_model(draft: Draft
 async def test_training_script_learns_the_interaction_of_two_features(tmp_path: Path) -> None:
     a, b = np.random.default_rng(0).uniform(-1, 1, (2, 2_000))
     table = save(pd.DataFrame({"a": a, "b": b, "price": a * b}), tmp_path)
-    draft = build_competition(
-        table, Options(deadline=OPTIONS.deadline, target="price", holdout=0.25, baseline="linear")
-    )
+    options = Options(deadline=OPTIONS.deadline, target="price", holdout=0.25, baseline="linear", kept=["a", "b"])
+    draft = build_competition(table, options)
     write_competition(folder := tmp_path / "narrow", draft.artefacts, terms=draft.terms, test_set=draft.test_set)
     runpy.run_path(str(folder / "train.py"))
     [scores] = await score_test_set(draft.artefacts, draft.test_set, [(folder / "model.safetensors").read_bytes()])

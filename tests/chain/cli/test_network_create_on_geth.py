@@ -42,9 +42,11 @@ async def test_network_is_created_within_its_quote(tmp_path: Path, fork_time: in
 
     async def fund_and_create() -> tuple[int, list[int]]:
         """Return the gas that the command quotes, and that of each contract which it then deploys."""
-        cost = int(Decimal(re.search(r"can cost ([\d.]+) ETH", await create())[1]) * 10**18)
-        quoted = cost // (await AccountView(rpc, compute_address(KEY)).fetch_fees()).max_fee
-        await chain.fund(rpc, compute_address(KEY), cost)
+        amounts = re.search(r"can cost ([\d.]+) ETH: send ([\d.]+) ETH", await create()).groups()
+        cost, missing = (int(Decimal(amount) * 10**18) for amount in amounts)
+        account = AccountView(rpc, compute_address(KEY))
+        quoted = cost // (await account.fetch_fees()).max_fee
+        await chain.fund(rpc, compute_address(KEY), await account.fetch_balance() + missing)
         return quoted, [int(gas) for gas in re.findall(r"block \d+ (\d+) gas", await create())]
 
     skip_without_geth()

@@ -190,7 +190,10 @@ async def check_founding(
         gas = await _fetch_remaining_gas(rpc, founding, parameters or founding.build_parameters({}), eigenlayer)
         cost = _round_up((await account.fetch_fees()).max_fee * gas)
         if (short := cost - await account.fetch_balance()) > 0:
-            advice = f"send {format_ether(_round_up(short))} to {format_address(founding.founder)} on {chain.name}"
+            reserve = cost // 4  # the base fee can rise by an eighth in each block, such as the transfer's own
+            advice = (
+                f"send {format_ether(_round_up(short + reserve))} to {format_address(founding.founder)} on {chain.name}"
+            )
             raise Invalid(Reason.LOW_BALANCE, f"the deployment can cost {format_ether(cost)}: {advice}")
     return cost
 

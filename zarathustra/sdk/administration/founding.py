@@ -191,9 +191,8 @@ async def check_founding(
         cost = _round_up((await account.fetch_fees()).max_fee * gas)
         if (short := cost - await account.fetch_balance()) > 0:
             reserve = cost // 4  # the base fee can rise by an eighth in each block, such as the transfer's own
-            advice = (
-                f"send {format_ether(_round_up(short + reserve))} to {format_address(founding.founder)} on {chain.name}"
-            )
+            transfer = f"{format_ether(_round_up(short + reserve))} to {format_address(founding.founder)}"
+            advice = f"send {transfer} on {chain.name}, which allows for a rising gas price"
             raise Invalid(Reason.LOW_BALANCE, f"the deployment can cost {format_ether(cost)}: {advice}")
     return cost
 

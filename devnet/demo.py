@@ -142,11 +142,13 @@ async def run_demo(
 
         with progress.step("Contributor 1 seals the trained model and offers it"):
             await submit(first, project_id, trained)
-        watching = asyncio.create_task(watch_outcomes(owner.reader, project_id, progress))
+        all_submitted = asyncio.Event()
+        watching = asyncio.create_task(watch_outcomes(owner.reader, project_id, progress, all_submitted))
         stack.callback(watching.cancel)
         with progress.step("Contributor 2 offers a worse model; contributor 3 copies 1's once its key is public"):
             await submit(second, project_id, worse)
             await asyncio.wait_for(submit_copy(third, project_id, of=IMPROVED), SETTLE_SECONDS)
+        all_submitted.set()
         submissions = await watching
         return await pay_and_check(devnet, progress, project_id, submissions, (first, second, third), others)
 
@@ -177,12 +179,14 @@ async def run_market_beside(
 
 
 async def watch_outcomes(
-    reader: Reader, project_id: ProjectId, progress: Progress
+    reader: Reader, project_id: ProjectId, progress: Progress, all_submitted: asyncio.Event
 ) -> dict[SubmissionIndex, Submission]:
     """Wait for the outcomes of the three submissions, in order."""
     submissions: dict[SubmissionIndex, Submission] = {}
     for index, story in STORIES.items():
         with progress.step(story):
+            if index != IMPROVED:  # asking for a submission that does not exist yet is an error
+                await all_submitted.wait()
             submission = await asyncio.wait_for(wait_for_outcome(reader, project_id, index), SETTLE_SECONDS)
         submissions[index] = submission
         progress.say(

@@ -5,6 +5,7 @@ from dataclasses import replace
 from functools import partial
 from pathlib import Path
 
+import numpy as np
 import pytest
 from playwright.async_api import Route
 
@@ -40,7 +41,8 @@ async def test_form_refuses_or_reports_what_could_cost_a_prize(
 ) -> None:
     solution = make_solution(2_400)
     draft, terms = build(tmp_path, solution, metric="auc", prize="1 ETH"), replace(PRIZE_TERMS, invited_entries=1)
-    first, second = solution.to_csv(), solution.assign(churn=1 - solution.churn).to_csv()
+    probabilities = 0.1 + 0.8 * solution.churn + np.random.default_rng(0).uniform(-0.05, 0.05, len(solution))
+    first, second = (solution.assign(churn=churn).to_csv() for churn in (probabilities, 1 - probabilities))
     async with open_upload_scene(market, anvil.url, tmp_path, draft, terms) as scene:
         contest, tab, misses = scene.contest, scene.visitor.tab, list[str]()
 

@@ -24,6 +24,19 @@ abstract contract CertificateActions is OperatorActions {
         submit(post, post.bitmap, true);
     }
 
+    /// @dev Offer a model, and approve scores for its project's running task. Separate actions rarely add up to a sealed
+    ///      win, without which no key is published and no win is undone.
+    function actSell(uint256 seed) external counted("sell") {
+        uint256 id = commitAndOffer(seed);
+        if (!isRunning(id)) return;
+        (Post memory post, bool isReady) = draftFor(runningTaskOf(id), seed);
+        if (!isReady) return;
+        post.evaluation.code = Code.VALID;
+        post.approved = true;
+        post.bitmap = seals[post.version].occupied;
+        submit(post, post.bitmap, true);
+    }
+
     /// @dev Post a rejection by some operators, or by all except the performer. More than the quorum slashes the
     ///      performer.
     function actReject(uint256 seed) external counted("reject") {
@@ -188,11 +201,13 @@ abstract contract CertificateActions is OperatorActions {
         uint256 start = draw(seed, 25, 0, count - 1);
         for (uint256 i = 0; i < count; ++i) {
             uint256 id = 1 + (start + i) % count;
-            if (!isRunning(id)) continue;
-            uint8 opening = submissionAt(id, books[id].head).opening;
-            return (taskIdAt(id, books[id].head, opening - 1), true);
+            if (isRunning(id)) return (runningTaskOf(id), true);
         }
         return (0, false);
+    }
+
+    function runningTaskOf(uint256 id) private view returns (bytes32) {
+        return taskIdAt(id, books[id].head, submissionAt(id, books[id].head).opening - 1);
     }
 
     /// @dev Generate an evaluation that is usually VALID, and an improvement in a third of the cases.

@@ -23,24 +23,39 @@ abstract contract ContributorActions is OwnerActions {
 
     /// @dev Most contributors also try to offer or reveal at once.
     function commitTo(uint256 id, uint256 seed) internal {
+        (uint32 index, address account) = tryCommit(id, seed);
+        if (index == 0 || chance(seed, 2, 5)) return;
+        if (chance(seed, 6, 3)) return offer(id, index, account, seed);
+        if (!chance(seed, 3, 5)) wait(1);
+        reveal(id, index, account);
+    }
+
+    /// @dev Commit to an open project and offer at once, as the client does. Return the project.
+    function commitAndOffer(uint256 seed) internal returns (uint256 id) {
+        id = openProject(seed);
+        (uint32 index, address account) = tryCommit(id, seed);
+        if (index != 0) offer(id, index, account, seed);
+    }
+
+    /// @dev Return the new submission and its contributor. The index is 0 if the commit was refused.
+    function tryCommit(uint256 id, uint256 seed) private returns (uint32 index, address account) {
         Book storage book = books[id];
-        address account = accounts[draw(seed, 1, FIRST_CONTRIBUTOR, FIRST_CONTRIBUTOR + 4)];
+        account = accounts[draw(seed, 1, FIRST_CONTRIBUTOR, FIRST_CONTRIBUTOR + 4)];
         bytes memory call = abi.encodeCall(IModelSubmission.commit, (id, commitmentBy(account, id, seed)));
         uint256 value = fund(account, book.token, book.bond);
         (bool succeeded,) = attempt(account, address(submissions), value, call);
-        if (!succeeded) return mark("commit refused");
+        if (!succeeded) {
+            mark("commit refused");
+            return (0, account);
+        }
         if (!isExact(book.token)) blame(1, "a bond that was not paid");
         bool isOpen = book.status == ProjectStatus.OPEN && vm.getBlockNumber() < book.openUntil;
         if (!isOpen || administration.isPaused()) blame(5, "a commit that nobody asked for");
         (committedIn, committedAt) = (callCount, vm.getBlockNumber());
-        uint32 index = book.count++;
+        index = book.count++;
         salts[id][index] = seed;
         paidIn[book.token] += book.bond;
         mark("committed");
-        if (chance(seed, 2, 5)) return;
-        if (chance(seed, 6, 3)) return offer(id, index, account, seed);
-        if (!chance(seed, 3, 5)) wait(1);
-        reveal(id, index, account);
     }
 
     /// @dev Commit with another account paying the author's bond, sometimes the project's sponsor.

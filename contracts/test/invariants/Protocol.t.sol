@@ -39,7 +39,7 @@ contract ProtocolTest is Test {
 
     /// @dev Tells forge which actions to call. Those that finalize submissions have more weight.
     function targetSelectors() public view returns (FuzzSelector[] memory targets) {
-        bytes4[64] memory actions = [
+        bytes4[67] memory actions = [
             campaign.actCreate.selector,
             campaign.actTopUp.selector,
             campaign.actClose.selector,
@@ -58,6 +58,9 @@ contract ProtocolTest is Test {
             campaign.actDispute.selector,
             campaign.actDispute.selector,
             campaign.actOffer.selector,
+            campaign.actSell.selector,
+            campaign.actSell.selector,
+            campaign.actUndoWin.selector,
             campaign.actPublishKey.selector,
             campaign.actPublishKey.selector,
             campaign.actUndoWin.selector,

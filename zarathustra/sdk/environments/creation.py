@@ -11,13 +11,16 @@ from typing import Any, Final
 
 from torch import nn
 
+from zarathustra.converters.modules import ConvertedModule
 from zarathustra.converters.modules.policies import Policy
 from zarathustra.converters.modules.vec_envs import check_wrappers, validate_statistics, validate_wrappers
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.files.sb3 import is_sb3_model
+from zarathustra.formats.architecture import parse_architecture
 from zarathustra.sdk.continuous.creation import create_project
 from zarathustra.sdk.continuous.drafts import ContinuousDraft, ContinuousOptions
+from zarathustra.sdk.continuous.own_code import OwnFile
 from zarathustra.sdk.continuous.packing.installed import importing_beside
 from zarathustra.sdk.continuous.torch_model import apply_call
 from zarathustra.sdk.environments.algorithms import describe_model, validate_model
@@ -118,8 +121,15 @@ async def _create_for_environment(
         if options.after is None:  # a successor's baseline is the champion
             options.progress("scoring the model in your own environment")
             own_returns = score_original(model, test, make, task.episodes)
+
+    def fit_evaluator(_traced: OwnFile, converted: ConvertedModule) -> OwnFile:
+        nonlocal test
+        test = test.fit_budget(parse_architecture(converted.architecture))
+        return test.file
+
     options = replace(
         options,
+        fit_evaluator=fit_evaluator,
         metric=options.metric or (METRIC if options.after is None else None),
         higher_is_better=True,
         sample_name="episodes",

@@ -8,6 +8,7 @@ import json
 import re
 from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass
+from functools import partial
 from pathlib import Path
 from typing import Any, Final
 
@@ -16,6 +17,7 @@ from torch import nn
 
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
+from zarathustra.formats.architecture import Architecture
 from zarathustra.sdk.continuous.own_code import OwnFile
 from zarathustra.sdk.continuous.torch_model import TorchModel
 from zarathustra.sdk.environments import actions, rollouts
@@ -91,6 +93,7 @@ class EnvironmentTest:
     summary: str
     longest_round_seconds: float
     warnings: Sequence[str]
+    fit_budget: Callable[[Architecture], "EnvironmentTest"]  # sizes the test again, once the model's price is known
 
     @property
     def file(self) -> OwnFile:
@@ -118,31 +121,37 @@ def write_test(
     steps = min(limits)
     factory, registered_id = write_factory(env, made, packages, None if steps == own_limit else steps)
     cost = rollouts.measure_cost(OwnFile(PATH, factory), steps)
-    size = cost.choose_round(episodes.count, weights=sum(tensor.numel() for tensor in module.parameters()))
     choice, model = actions.write_choice(made, module, example, sample=episodes.sample)
-    source = EVALUATOR.format(
+    write_source = partial(
+        EVALUATOR.format,
         name=name,
         quoted_name=json.dumps(name),
         manner="Its actions are sampled." if episodes.sample else "It always takes its best action.",
         factory=factory,
-        count=size.episodes,
-        copies=size.copies,
         steps=steps,
         batch=actions.write_batch(made.observation_space),
         choice="\n    ".join(choice),
     )
-    file = OwnFile(PATH, source, settings={"CALLS": cost.count_calls(size)})
-    return EnvironmentTest(
-        code=PublishedCode(file, packages, registered_id),
-        functions=file.run_seeded(bytes(16), lambda names, _rng: names),
-        model=model,
-        action_space=made.action_space,
-        count=size.episodes,
-        steps=steps,
-        summary=f"{name}; {_describe_round(size, steps)}",
-        longest_round_seconds=cost.estimate_round_seconds(size),
-        warnings=cost.check_margin(size),
-    )
+    action_space = made.action_space
+
+    def build(architecture: Architecture | None) -> EnvironmentTest:
+        size = cost.choose_round(episodes.count, architecture)
+        source = write_source(count=size.episodes, copies=size.copies)
+        file = OwnFile(PATH, source, settings={"CALLS": cost.count_calls(size)})
+        return EnvironmentTest(
+            code=PublishedCode(file, packages, registered_id),
+            functions=file.run_seeded(bytes(16), lambda names, _rng: names),
+            model=model,
+            action_space=action_space,
+            count=size.episodes,
+            steps=steps,
+            summary=f"{name}; {_describe_round(size, steps)}",
+            longest_round_seconds=cost.estimate_round_seconds(size),
+            warnings=cost.check_margin(size),
+            fit_budget=build,
+        )
+
+    return build(None)
 
 
 def _describe_round(size: rollouts.Round, steps: int) -> str:

@@ -12,9 +12,13 @@ import numpy as np
 
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
+from zarathustra.formats.architecture import Architecture
+from zarathustra.formats.evaluators.evaluator import MIN_DEALT_SAMPLES
+from zarathustra.formats.work import Effort
 from zarathustra.scoring.owner_code.messages import CPU_SECONDS
+from zarathustra.sdk.continuous.limits import fits_budget
 from zarathustra.sdk.continuous.own_code import OwnFile
-from zarathustra.sdk.continuous.sizing import SMALL_ROUND
+from zarathustra.sdk.continuous.sizing import ROUNDS, SMALL_ROUND
 
 STEPS: Final = 64
 MAX_COUNT: Final = SMALL_ROUND  # with fewer, a fast test gets four times the rounds, each of which imports again
@@ -23,8 +27,7 @@ USUAL_SECONDS: Final = 0.5
 SAFE_SECONDS: Final = CPU_SECONDS / 2
 MAX_BYTES: Final = 128 * 2**20  # half of a round's memory
 CALL_SECONDS: Final = 1e-4  # the evaluator's own share of a call to the model
-WEIGHT_SECONDS: Final = 4e-10  # a call reads each of the model's weights once, however few rows it has
-CALLING_SECONDS: Final = 0.85  # in a round; each episode in a row needs calls of its own, while copies share theirs
+USUAL_CALLS: Final = 8_192  # in a round; each episode in a row needs calls of its own, while copies share theirs
 
 
 @dataclass(frozen=True)
@@ -54,13 +57,11 @@ class Cost:
     def estimate_round_seconds(self, size: Round) -> float:
         return size.episodes * self.seconds + self.count_calls(size) * CALL_SECONDS
 
-    def choose_round(self, wanted: int | None, *, weights: int) -> Round:
+    def choose_round(self, wanted: int | None, architecture: Architecture | None = None) -> Round:
         """Return a round with as few copies as its calls allow. Raises Invalid if long episodes would not fit."""
-        affordable_calls = CALLING_SECONDS / (CALL_SECONDS + weights * WEIGHT_SECONDS)
-        max_turns = max(1, int(affordable_calls / self.steps))
         episodes = wanted or MAX_COUNT
         while True:
-            size = Round(episodes, copies=ceil(episodes / max_turns))
+            size = self._choose_copies(episodes, architecture)
             fits_memory = size.copies * self.bytes <= MAX_BYTES
             if wanted or episodes == 1 or (fits_memory and episodes * self.seconds <= USUAL_SECONDS):
                 break
@@ -68,6 +69,14 @@ class Cost:
         if self.estimate_round_seconds(size) > CPU_SECONDS or not fits_memory:
             raise Invalid(Reason.TOO_EXPENSIVE, f"a {self._describe(size)}")
         return size
+
+    def _choose_copies(self, episodes: int, architecture: Architecture | None) -> Round:
+        for copies in range(1, episodes):
+            calls = self.count_calls(size := Round(episodes, copies))
+            effort = Effort(max(copies, MIN_DEALT_SAMPLES), ROUNDS, times=calls)
+            if calls <= USUAL_CALLS and (architecture is None or fits_budget(architecture, effort)):
+                return size
+        return Round(episodes, copies=episodes)
 
     def check_margin(self, size: Round) -> list[str]:
         """Warn of a round that fits on this machine, but perhaps not on an operator's."""

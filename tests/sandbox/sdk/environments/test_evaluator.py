@@ -8,7 +8,9 @@ import pytest
 import torch
 from torch import nn
 
-from zarathustra import Invalid
+from zarathustra import Invalid, from_module
+from zarathustra.formats.architecture import parse_architecture
+from zarathustra.formats.work import Effort, validate_budget
 from zarathustra.sdk.continuous.conversion import convert_as_called
 from zarathustra.sdk.continuous.drafts import ContinuousOptions
 from zarathustra.sdk.environments.rollouts import Cost, Round
@@ -160,25 +162,35 @@ def test_lower_time_limit_ends_a_perfect_episode(kit, env, max_steps, steps):
 
 
 @pytest.mark.parametrize(
-    ("cost", "weights", "expected"),
+    ("cost", "expected"),
     [
-        (Cost(steps=24, seconds=0.001, bytes=10**4), 0, Round(128, copies=1)),
-        (Cost(steps=500, seconds=0.003, bytes=10**4), 10**4, Round(128, copies=8)),
-        (Cost(steps=500, seconds=0.003, bytes=10**4), 10**6, Round(128, copies=43)),
-        (Cost(steps=500, seconds=0.01, bytes=10**4), 0, Round(32, copies=2)),
-        (Cost(steps=500, seconds=0.1, bytes=10**4), 0, Round(4, copies=1)),
-        (Cost(steps=10_000, seconds=0.005, bytes=50 * 2**20), 0, Round(2, copies=2)),
+        (Cost(steps=24, seconds=0.001, bytes=10**4), Round(128, copies=1)),
+        (Cost(steps=500, seconds=0.003, bytes=10**4), Round(128, copies=8)),
+        (Cost(steps=500, seconds=0.01, bytes=10**4), Round(32, copies=2)),
+        (Cost(steps=500, seconds=0.1, bytes=10**4), Round(4, copies=1)),
+        (Cost(steps=10_000, seconds=0.005, bytes=50 * 2**20), Round(2, copies=2)),
     ],
 )
-def test_round_fits_even_if_every_episode_lasts_to_its_limit(cost, weights, expected):
-    assert cost.choose_round(None, weights=weights) == expected
+def test_round_fits_even_if_every_episode_lasts_to_its_limit(cost, expected):
+    assert cost.choose_round(None) == expected
+
+
+def test_expensive_model_gets_more_copies_instead_of_fewer_rounds():
+    layers = [layer for _ in range(30) for layer in (nn.Linear(64, 64), nn.Tanh())]
+    architecture = parse_architecture(from_module(nn.Sequential(*layers), torch.zeros(1, 64))[0])
+    cost = Cost(steps=500, seconds=0.003, bytes=10**4)
+    size = cost.choose_round(None, architecture)
+
+    assert size.episodes == 128
+    assert 1 < size.turns < cost.choose_round(None).turns
+    validate_budget(architecture, Effort(size.copies, rounds=32, times=cost.count_calls(size)))
 
 
 def test_slow_round_gets_a_warning_or_is_refused():
     assert "slower operator" in Cost(steps=500, seconds=3, bytes=0).check_margin(Round(1, 1))[0]
     for seconds, count in ((0.2, 32), (6, None)):
         with pytest.raises(Invalid, match="max_steps"):
-            Cost(steps=500, seconds=seconds, bytes=0).choose_round(count, weights=0)
+            Cost(steps=500, seconds=seconds, bytes=0).choose_round(count)
 
 
 @pytest.mark.parametrize(("count", "copies"), [(12, 1), (12, 3), (7, 3)])

@@ -11,6 +11,7 @@ import tempfile
 import time
 from collections.abc import Awaitable
 from contextlib import nullcontext
+from dataclasses import replace
 from pathlib import Path
 from typing import Any
 from unittest.mock import patch
@@ -25,6 +26,7 @@ from tests.kit.chain.market import ACCOUNTS, OWNER, deploy_record, open_market
 from zarathustra import create_continuous
 from zarathustra.chain.nodes.rpc import HttpRpc
 from zarathustra.core.types import Seed
+from zarathustra.formats.versions import OPT_IN_FORMATS
 from zarathustra.scoring.jobs import ScoringJob
 from zarathustra.scoring.owner_code.runner import OwnerCode
 from zarathustra.scoring.scorer import Scorer
@@ -66,9 +68,12 @@ async def score_once(folder: Path) -> None:
 async def compare(folder: Path) -> None:
     async with Anvil(log_file=folder.with_name("anvil.log")) as chain, HttpRpc([chain.url]) as rpc:
         market = open_market(rpc, await deploy_record(rpc))
+        await market.register_operators()
         await rpc.call("anvil_mine", hex(300), hex(12))
         owner = open_account(market, ACCOUNTS[OWNER])
-        checking = run_checks(load_project(folder), owner.reader.network, connect=lambda _: nullcontext(owner.reader))
+        network = replace(owner.reader.network, formats=OPT_IN_FORMATS)
+        owner = replace(owner, reader=replace(owner.reader, network=network))
+        checking = run_checks(load_project(folder), network, connect=lambda _: nullcontext(owner.reader))
         costs = {
             "one scoring": await measure(score_once(folder)),
             "check": await measure(checking),

@@ -7,8 +7,8 @@ luck, derives the prize and computes the scores. No seed is picked.
 Each table is run under two rules. `default` is the product's. `capped` drops a margin that exceeds 1 % of the
 baseline's loss, always guarantees half, and scores classes by accuracy or AUC, as release 0.11.0 does.
 
-  refused  competitions that `publish` refuses, because no realistic gain reaches the margin. The other columns
-           include them, as if they were forced.
+  refused  competitions by time that `publish` refuses, because no realistic gain reaches the margin. The other
+           columns include them, as if they were forced.
   sure     competitions that guarantee a part of the prize
   margin   its median, as a share of the baseline's loss
   bot      the mean share of the prize that variations of the baseline earn without rivals, before gas. The bot gets the
@@ -101,7 +101,7 @@ def run_table(table: Table, field: Field, setting: Setting) -> dict[str, list[Ou
     outcomes = defaultdict(list)
     for chosen in draw_test_sets(field, setting):
         gains = {metric: measure_gains(field, metric, chosen, setting) for metric in {default, capped}}
-        is_refused = bool(gains[default].luck > field.realistic_gain)
+        is_refused = bool(len(field.days) and gains[default].luck > field.realistic_gain)
         outcomes["default"].append(replace(gains[default].pay_by_default(true_gains), is_refused=is_refused))
         outcomes["capped"].append(gains[capped].pay_with_cap(true_gains))
     return outcomes

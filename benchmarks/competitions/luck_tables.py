@@ -77,7 +77,7 @@ class Field:
     """The pool of rows from which test sets are drawn, and each model's outputs on it, as rows × columns.
 
     `sizes` has the error that an attacker expects in each row of a regression, and else ones. `days` numbers each row's
-    day, and is empty unless the rows are in time order. `publish` refuses a margin above `realistic_gain`.
+    day, and is empty unless the rows are in time order. `publish` then refuses a margin above `realistic_gain`.
     """
 
     inputs: Array

@@ -150,7 +150,7 @@ def test_shift_to_the_level_of_a_later_period_wins_nothing() -> None:
     ],
     ids=["another level", "changing levels"],
 )
-async def test_prize_that_no_realistic_gain_can_win_is_refused_until_a_margin_is_stated(tmp_path, levels, cure):
+async def test_prize_that_drift_makes_unwinnable_is_refused_until_a_margin_is_stated(tmp_path, levels, cure):
     table, days = build_table(2_000), np.arange(2_000)
     table |= {"day": days, "price": table["price"] + levels * (days >= 1_400)}
     (warning,) = init_competition(folder := tmp_path / "a", table, replace(OPTIONS, time="day")).warnings

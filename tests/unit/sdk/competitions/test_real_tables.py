@@ -38,10 +38,7 @@ TABLES = {  # the package and the target
     "TitanicSurvival": ("carData", "survived"),
 }
 LEAKS = {"Wage": ["logwage"], "Smarket": ["Today"]}  # the target's logarithm, and the return whose sign it is
-TRUE_WARNINGS = {
-    "Smarket": "The baseline is not clearly better",  # earlier returns do not predict the market
-    "CreditCard": "Nobody is likely to win",  # only card holders have expenses, so few errors are left
-}
+TRUE_WARNINGS = {"Smarket": "The baseline is not clearly better"}  # earlier returns do not predict the market
 MAX_ROWS = 6_000
 
 

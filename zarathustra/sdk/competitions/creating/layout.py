@@ -137,18 +137,22 @@ def lay_out_within_limits(table: Table, keys: Array | None, options: Options) ->
 def _keep_earlier_split(labelled: _Labelled, new: Split, *, most: int, outputs: int) -> Split:
     """Return the random split of an earlier version of this table, or else the `new` one."""
     rows, options = labelled.rows, labelled.options
-    if labelled.keys is not None or labelled.table.files:  # a folder's split table has no inputs
+    if not options.earlier_tables or labelled.keys is not None:
         return new
+    if labelled.table.files:  # a folder's split table has no inputs
+        return new
+    hashes = labelled.hash_rows()
+    identities = identify_rows(*hashes)
     for path in options.earlier_tables:
         with suppress(Invalid):  # it is another table, or too few of its hidden rows are left
             earlier = _select_labelled(*load_table_and_split_keys(path, options), options)
             if earlier.table.subsets is None:
                 continue
-            hashes, earlier_hashes = labelled.hash_rows(), earlier.hash_rows()
+            earlier_hashes = earlier.hash_rows()
             if np.array_equal(hashes, earlier_hashes):  # the same options repeat the split, and others ask for another
                 return new
-            identities = identify_rows(*hashes), identify_rows(*earlier_hashes)
-            if (found := carry_over_subsets(*identities, earlier.table.subsets[earlier.rows], new)) is None:
+            earlier_subsets = earlier.table.subsets[earlier.rows]
+            if (found := carry_over_subsets(identities, identify_rows(*earlier_hashes), earlier_subsets, new)) is None:
                 continue
             subsets = np.full(len(labelled.inputs), TRAIN)
             subsets[rows] = found

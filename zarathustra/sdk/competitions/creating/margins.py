@@ -100,30 +100,29 @@ def estimate_realistic_gain(validation: Validation, measure: Measure) -> Micro:
     return round_gain_up((known_gain + further_gain) / ONE)
 
 
-def object_to_large_margin(luck: Luck, validation: Validation, measure: Measure, options: Options) -> list[str]:
-    """Return a flaw if no realistic gain reaches the margin, so that entrants would work for nothing."""
+def object_to_drift(luck: Luck, validation: Validation, measure: Measure, options: Options) -> list[str]:
+    """Return a flaw if a split by time needs a margin that no realistic gain reaches.
+
+    A random split needs no such check: its margin falls with more hidden rows, and the summary says by how much.
+    """
     limit = estimate_realistic_gain(validation, measure)
-    if luck.margin <= limit:
+    if not options.time or luck.margin <= limit:
         return []
     text = (
         f"Nobody is likely to win: the margin against luck is {measure.format_gain(luck.margin)} in {measure.name}, "
         f"and a realistic gain is at most {measure.format_gain(limit)}. "
     )
-    is_level = round_gain_up(luck.calibration) > limit  # neither more rows nor fewer entries remove this part
-    if is_level:
+    cures = [
+        "pass a `model` (--model) that predicts the hidden rows' level",
+        "predict a change from the last known value",
+    ]
+    if round_gain_up(luck.calibration) > limit:  # neither another metric nor fewer entries remove this part
         text += "Merely shifting or scaling the baseline's predictions gains more than that on the hidden rows. "
-    # By time, more hidden rows reach further from the training period, which can raise the margin.
-    cures = (
-        ["pass a `model` (--model) that predicts the hidden rows' level"]
-        if is_level or options.time
-        else ["hide more rows"]
-    )
-    if options.time:
-        cures.append("predict a change from the last known value")
-    if not is_level and get_metric(measure.metric).uses_top_class:
-        cures.append("score by `metric='log-loss'` (--metric log-loss)")
-    if not is_level and not options.is_invited:
-        cures.append("pass `invited=True` (--invited)")
+    else:
+        if get_metric(measure.metric).uses_top_class:
+            cures.append("score by `metric='log-loss'` (--metric log-loss)")
+        if not options.is_invited:
+            cures.append("pass `invited=True` (--invited)")
     stated = (
         f"set `margin` in terms.toml to {limit / ONE:f} or less, in the contracts' unit, with which a variation of the "
         "baseline can win"

@@ -167,14 +167,19 @@ class Tenure:
         return [recipients for recipients in lists if recipients.keys]
 
 
-def find_material_leak(max_attempts: int, *, tensor_bytes: int) -> int | None:
-    """Return how many bytes of a model a Python evaluator can leak, or None if that is no reason to hold it back.
+def count_leaked_bytes(max_attempts: int) -> int:
+    """Return how many bytes of a model a Python evaluator can leak through one submission's proposed scores."""
+    return LEAKED_BYTES_PER_ATTEMPT * max_attempts * FREE_TASKS
+
+
+def compute_exposed_size(max_attempts: int) -> int:
+    """Return the size of a model's tensors up to which that leak is a reason to hold the model back.
 
     The default number of attempts never is: only a model of a few hundred weights has anything to lose by it.
     """
-    leaked = LEAKED_BYTES_PER_ATTEMPT * max_attempts * FREE_TASKS
-    is_material = 100 * leaked >= MATERIAL_LEAK_PERCENT * tensor_bytes
-    return leaked if is_material and max_attempts > DEFAULT_ATTEMPTS else None
+    if max_attempts <= DEFAULT_ATTEMPTS:
+        return 0
+    return 100 * count_leaked_bytes(max_attempts) // MATERIAL_LEAK_PERCENT
 
 
 def is_usable_key(public: bytes) -> bool:

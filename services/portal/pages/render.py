@@ -24,6 +24,7 @@ from zarathustra.core.competition import FREE_CLAIM_TASKS
 from zarathustra.core.formatting.classes import HOST_GRADES_RULE
 from zarathustra.core.formatting.sentences import capitalize
 from zarathustra.core.formatting.turns import PYTHON_WARNING
+from zarathustra.core.sealing import compute_exposed_size
 from zarathustra.formats.measures import OWN_CODE
 from zarathustra.kinds.predictions.description import PROMISE
 from zarathustra.kinds.registry import find_guide
@@ -115,6 +116,7 @@ class Renderer:
             list_dates=list_dates,
             next_date=find_next_date,
             free_claim_tasks=FREE_CLAIM_TASKS,
+            exposed_size=compute_exposed_size,
         )
 
     def share(self, **values: object) -> None:

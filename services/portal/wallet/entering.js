@@ -3,7 +3,7 @@
 import { explain } from "./chain.js";
 import { ASSUMED_BYTES_PER_SECOND } from "./gateways.js";
 import { connectRelayers, Leaver } from "./leaving.js";
-import { computeCid, validateModelFile, validateParameters, validateStateDict } from "./parameters.js";
+import { computeCid, countTensorBytes, validateModelFile, validateParameters, validateStateDict } from "./parameters.js";
 import { choosePayee, preparePayee } from "./payee.js";
 import { prepareValue, send } from "./payments.js";
 import { isRegistered, leaveUnencrypted, registerForFree } from "./relayer.js";
@@ -18,6 +18,9 @@ const CID_PREFIX_LENGTH = 10; // about 13 bits of the hash: the portal must not 
 const CONVERTED = "entry.safetensors";
 const DOWNLOADS = "Your browser will download two files: the ticket and a copy of the entry. You need both to claim a prize yourself.";
 const UPGRADE_WARNING = "Do not upgrade this account to a smart account before the competition ends: on this market, that could void your entry.";
+const COULD_LEAK =
+  "This project allows so many attempts for each verdict that its evaluator could leak much of a model as small as yours, without paying. " +
+  "Nothing was paid. If you trust the evaluator, submit on the command line with --force.";
 const PAYERS = [["Register for free", true], ["Pay the network fee myself", false]];
 
 export async function enter(session, options) {
@@ -51,6 +54,7 @@ async function seal(wallet, project, model, drawn, options) {
   if (price > project.maxReward) {
     throw new Error(`Your price is above the highest reward, ${project.currency.format(project.maxReward)}. Nothing was paid.`);
   }
+  if (countTensorBytes(model.content) <= Number(options.exposedSize ?? 0)) throw new Error(COULD_LEAK);
   if (await isChampion(project, model.content)) throw new Error("This model is already the champion. Nothing was paid.");
   const recipients = await fetchRecipients(project);
   const { operator_set: set, recipients: keys, price: earlierPrice } = drawn?.ticket ?? {};

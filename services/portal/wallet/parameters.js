@@ -50,6 +50,10 @@ export function validateModelFile(file, ops) {
   if (refused.length) throw new Error(`The project does not allow the op ${refused[0]}.`);
 }
 
+export function countTensorBytes(file) {
+  return split(file).data.length;
+}
+
 function split(file) {
   const start = new DataView(file.buffer, file.byteOffset, Math.min(file.length, LENGTH_BYTES));
   const length = file.length < LENGTH_BYTES ? Infinity : Number(start.getBigUint64(0, true));

@@ -7,7 +7,7 @@ from tests.kit.chain.tasks import build_operators
 from tests.kit.derived import derive_bytes
 from zarathustra.core.project import DEFAULT_ATTEMPTS
 from zarathustra.core.quorum import MIN_QUORUM_BPS
-from zarathustra.core.sealing import RECIPIENT_BLOCKS, PublishedKey, Recipients, Roster, Tenure, find_material_leak
+from zarathustra.core.sealing import RECIPIENT_BLOCKS, PublishedKey, Recipients, Roster, Tenure, compute_exposed_size
 
 OPERATORS = build_operators(1, 1, 1, 1)
 STEP = RECIPIENT_BLOCKS // 2
@@ -61,7 +61,6 @@ def test_key_that_is_copied_after_the_offer_adds_no_stake():
 
 
 def test_leak_is_material_from_a_twentieth_of_the_model_and_never_with_default_terms():
-    assert find_material_leak(DEFAULT_ATTEMPTS, tensor_bytes=4) is None
-    assert find_material_leak(DEFAULT_ATTEMPTS + 1, tensor_bytes=4) == 120
-    assert find_material_leak(255, tensor_bytes=20 * 6_120) == 6_120
-    assert find_material_leak(255, tensor_bytes=20 * 6_120 + 1) is None
+    assert compute_exposed_size(DEFAULT_ATTEMPTS) == 0
+    assert compute_exposed_size(DEFAULT_ATTEMPTS + 1) == 20 * 120
+    assert compute_exposed_size(255) == 20 * 6_120

@@ -15,7 +15,7 @@ from zarathustra.core.formatting.turns import RESTORE_TICKET
 from zarathustra.core.outcomes import SCORED, Outcome
 from zarathustra.core.project import Project
 from zarathustra.core.reasons import Reason
-from zarathustra.core.sealing import find_material_leak
+from zarathustra.core.sealing import compute_exposed_size, count_leaked_bytes
 from zarathustra.core.types import ProjectId, SubmissionIndex, Wei
 from zarathustra.formats.tensor_file import count_data_bytes
 from zarathustra.sdk.evaluation.dry_runs import OTHER_FROZEN_WEIGHTS, Trial, check_cap_loss, predict_reward, try_model
@@ -86,6 +86,7 @@ class ChampionCheck:
     failure: str = field(default="", init=False)
     earlier_reward: Wei = field(default=Wei(0), init=False)
     _champions: set[str] = field(default_factory=set, init=False)  # met by this command, which may wait for a slot
+    _has_python_evaluator: bool | None = field(default=None, init=False)
 
     async def run(self, model: bytes, attempts: Attempts) -> None:
         """Raise Invalid(NEW_CHAMPION) or, before the first win, Invalid(BOND_AT_RISK) if the bond must not be paid."""
@@ -109,6 +110,12 @@ class ChampionCheck:
             if self.reward is None and may_score:
                 await self._make_dry_run(ticket.project_id, model)
 
+    async def fetch_has_python_evaluator(self, project_id: ProjectId) -> bool:
+        """Return whether the owner's code scores the project. Its evaluator is downloaded once, and only if needed."""
+        if self._has_python_evaluator is None:
+            self._has_python_evaluator = (await fetch_spec(self.reader, project_id, "evaluator")).has_python_evaluator
+        return self._has_python_evaluator
+
     def _read_rewards(self, record: ChampionRecord, ticket: Ticket) -> None:
         self.reward, self.failure = record.find_reward(ticket.model_cid), ""
         self.earlier_reward = max(self.earlier_reward, record.find_outdated_reward(ticket.model_cid) or Wei(0))
@@ -122,8 +129,8 @@ class ChampionCheck:
     async def _check_leak(self, project_id: ProjectId, model: bytes) -> None:
         max_attempts = (await self.reader.market.fetch_stored_project(project_id)).max_attempts
         size = count_data_bytes(model)
-        leaked = find_material_leak(max_attempts, tensor_bytes=size)
-        if leaked and (await fetch_spec(self.reader, project_id, "evaluator")).has_python_evaluator:
+        if size <= compute_exposed_size(max_attempts) and await self.fetch_has_python_evaluator(project_id):
+            leaked = count_leaked_bytes(max_attempts)
             why = (
                 f"this project allows {max_attempts} attempts for each verdict, so its evaluator could leak about "
                 f"{leaked:,} bytes through the scores without paying, and your weights have {size:,}. Read "

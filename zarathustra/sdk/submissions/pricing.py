@@ -16,7 +16,6 @@ from zarathustra.core.project import RewardRule
 from zarathustra.core.reasons import Reason
 from zarathustra.core.rewards import compute_min_reward
 from zarathustra.core.types import ProjectId, Wei
-from zarathustra.sdk.projects.download import fetch_spec
 from zarathustra.sdk.submissions.champion_check import ChampionCheck
 from zarathustra.sdk.submissions.contributor import is_unfinished
 from zarathustra.sdk.submissions.retrying import Notice, build_warning
@@ -89,9 +88,7 @@ class Pricing:
         return Wei(max(self.project.bond, self.project.max_reward * FLOOR_PERCENT // 100))
 
     async def _can_owner_underpay(self) -> bool:
-        if self._is_fixed:
-            return False
-        return (await fetch_spec(self.check.reader, self.project_id, "evaluator")).has_python_evaluator
+        return not self._is_fixed and await self.check.fetch_has_python_evaluator(self.project_id)
 
     async def _choose_default(self) -> Wei:
         reward, earlier_reward, show = self.check.reward, self.check.earlier_reward, self.token.format

@@ -21,6 +21,7 @@ from tests.kit.chain.anvil import mine
 from tests.kit.chain.market import ACCOUNTS, CONTRIBUTOR, ETHER, IMPROVED, OPERATOR_KEYS, OWNER, TestMarket
 from tests.kit.chain.releases import on_unsealed_contracts
 from tests.kit.drop_box import FREE, serve_drop_box
+from tests.kit.line_project import LINE_TERMS, build_artefacts, build_model
 from tests.kit.portal.browser import list_errors, open_tab
 from tests.kit.portal.live import open_live_site
 from tests.kit.portal.visitor import Visitor
@@ -84,7 +85,14 @@ class Scene:
 
 @asynccontextmanager
 async def open_scene(
-    market: TestMarket, anvil: Anvil, folder: Path, terms: Terms = TERMS, *, quotas: Quotas = FREE, width: int = 1440
+    market: TestMarket,
+    anvil: Anvil,
+    folder: Path,
+    terms: Terms = TERMS,
+    *,
+    quotas: Quotas = FREE,
+    width: int = 1440,
+    artefacts=None,
 ) -> AsyncIterator[Scene]:
     """Set up a project without its own upload service, so that the page must use the network's."""
     rpc, client, node = market.rpc, open_account(market, ACCOUNTS[CONTRIBUTOR]), OperatorStore(market.artefacts)
@@ -95,7 +103,7 @@ async def open_scene(
             folder, rpc, market.deployment, market.artefacts, public_rpc_urls=(anvil.url,), public_upload_url=url
         ) as site,
     ):
-        await publish(market, terms)
+        await publish(market, terms, artefacts=artefacts)
         await site.wait_for("/v1/projects/1/parameters", "tensors")
         await site.wait_for("/projects/1/enter", 'data-action="enter"')
         user = await Visitor.create(tab, site, client.address, anvil.url, folder)
@@ -108,6 +116,14 @@ async def open_scene(
 async def scene(market: TestMarket, anvil: Anvil, tmp_path: Path) -> AsyncIterator[Scene]:
     async with open_scene(market, anvil, tmp_path) as opened:
         yield opened
+
+
+async def test_project_with_enough_attempts_to_leak_the_model_gets_no_bond(market, anvil, tmp_path):
+    terms = replace(LINE_TERMS, max_attempts=20)
+    async with open_scene(market, anvil, tmp_path, terms, artefacts=build_artefacts()) as scene:
+        await scene.user.submit(build_model(0.5))
+        await scene.user.finish(result="its evaluator could leak")
+        assert not await market.reader.fetch_indexes_of(PROJECT, scene.client.address)
 
 
 async def test_sealed_model_misses_below_its_price_and_becomes_public_only_when_it_wins(

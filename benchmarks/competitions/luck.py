@@ -7,8 +7,6 @@ luck, derives the prize and computes the scores. No seed is picked.
 Each table is run under two rules. `default` is the product's. `capped` drops a margin that exceeds 1 % of the
 baseline's loss, always guarantees half, and scores classes by accuracy or AUC, as release 0.11.0 does.
 
-  refused  competitions by time that `publish` refuses, because no realistic gain reaches the margin. The other
-           columns include them, as if they were forced.
   sure     competitions that guarantee a part of the prize
   margin   its median, as a share of the baseline's loss
   bot      the mean share of the prize that variations of the baseline earn without rivals, before gas. The bot gets the
@@ -23,7 +21,7 @@ import argparse
 import time
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from decimal import Decimal
 from itertools import pairwise
 from pathlib import Path
@@ -48,7 +46,7 @@ from zarathustra.starter_kit.prize import ANY_GAIN, FULL_GAIN, GUARANTEED
 PRIZE: Final = Wei(10**18)
 CAP: Final = 0.01  # of the baseline's loss
 GAINS: Final = (0, 0.01, 0.025, 1)  # the limits of the groups of honest entrants
-LINE: Final = "{:<19}{:<23}{:<9}{:>8}{:>6}{:>8}{:>7}" + "{:>13}" * 3
+LINE: Final = "{:<19}{:<23}{:<9}{:>6}{:>8}{:>7}" + "{:>13}" * 3
 
 
 @dataclass(frozen=True)
@@ -75,7 +73,6 @@ class Outcome:
     bot: Sequence[float]
     honest: Sequence[float]
     true_gains: Array
-    is_refused: bool = False
 
 
 def main() -> None:
@@ -83,7 +80,7 @@ def main() -> None:
     parser.add_argument("--folder", type=Path, help="read the tables from NAME.csv in this folder")
     parser.add_argument("--cache", type=Path, default=Path(".cache/luck"), help="the folder for the predictions")
     arguments = parser.parse_args()
-    columns = "refused", "sure", "margin", "bot", "0-1 %", "1-2.5 %", "over 2.5 %"
+    columns = "sure", "margin", "bot", "0-1 %", "1-2.5 %", "over 2.5 %"
     print(LINE.format("target", "test set", "rule", *columns))
     for table in (*TUNING_TABLES, *OTHER_TABLES):
         field = load_field(table, arguments.cache, arguments.folder)
@@ -101,8 +98,7 @@ def run_table(table: Table, field: Field, setting: Setting) -> dict[str, list[Ou
     outcomes = defaultdict(list)
     for chosen in draw_test_sets(field, setting):
         gains = {metric: measure_gains(field, metric, chosen, setting) for metric in {default, capped}}
-        is_refused = bool(len(field.days) and gains[default].luck > field.realistic_gain)
-        outcomes["default"].append(replace(gains[default].pay_by_default(true_gains), is_refused=is_refused))
+        outcomes["default"].append(gains[default].pay_by_default(true_gains))
         outcomes["capped"].append(gains[capped].pay_with_cap(true_gains))
     return outcomes
 
@@ -176,7 +172,6 @@ def summarize(outcomes: Sequence[Outcome]) -> list[str]:
     shares = np.concatenate([outcome.honest for outcome in outcomes])
     groups = [shares[(low < true_gains) & (true_gains <= high)] for low, high in pairwise(GAINS)]
     return [
-        f"{np.mean([outcome.is_refused for outcome in outcomes]):.0%}",
         f"{np.mean([outcome.is_guaranteed for outcome in outcomes]):.0%}",
         f"{np.median([outcome.margin for outcome in outcomes]):.2%}",
         f"{bot:.1%}",

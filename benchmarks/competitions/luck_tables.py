@@ -22,7 +22,6 @@ from zarathustra.formats.preprocessing import Array, RawPreprocessing, parse_pre
 from zarathustra.kinds.table.files import build_frame
 from zarathustra.sdk.competitions.creating.creation import build_competition
 from zarathustra.sdk.competitions.creating.hidden_rows import encode_rows
-from zarathustra.sdk.competitions.creating.margins import estimate_realistic_gain
 
 GIVEN_ROWS, POOL_ROWS = 7_000, 45_000
 MIN_PROBABILITY: Final = 1e-3  # a forest predicts 0
@@ -77,7 +76,7 @@ class Field:
     """The pool of rows from which test sets are drawn, and each model's outputs on it, as rows × columns.
 
     `sizes` has the error that an attacker expects in each row of a regression, and else ones. `days` numbers each row's
-    day, and is empty unless the rows are in time order. `publish` then refuses a margin above `realistic_gain`.
+    day, and is empty unless the rows are in time order.
     """
 
     inputs: Array
@@ -85,7 +84,6 @@ class Field:
     sizes: Array
     days: Array
     scale: Array
-    realistic_gain: Array
     baseline: Array
     entrants: Array
 
@@ -120,7 +118,6 @@ def fit_field(table: Table, frame: Any) -> Field:
         sizes=np.ones((len(baseline), 1)) if table.has_classes else predict_error_sizes(public, pool),
         days=others.groupby(["month", "day"]).ngroup().to_numpy() if table.is_by_time else np.empty(0, int),
         scale=np.array(find_scale(draft.artefacts.architecture)),
-        realistic_gain=np.array(estimate_realistic_gain(draft.validation, draft.measure)),
         baseline=baseline,
         entrants=np.array([*entrants, blend, (blend + baseline) / 2, *predict_experts(blend, baseline, pool, table)]),
     )

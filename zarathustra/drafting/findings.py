@@ -1,7 +1,6 @@
 """What creation does about a flaw that would let an entry win without being better."""
 
 from collections.abc import Sequence
-from typing import Self
 
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
@@ -12,17 +11,6 @@ class Flaw(str):
     """A warning for which `check` and `publish` refuse a competition with a prize, unless they are forced."""
 
     __slots__ = ()
-
-
-class LargeMargin(Flaw):
-    """A flaw of the terms, which ends when the host lowers the margin to `limit`."""
-
-    limit: int
-
-    def __new__(cls, text: str, limit: int = 0) -> Self:
-        flaw = super().__new__(cls, text)
-        flaw.limit = limit
-        return flaw
 
 
 class BaselineWarning(str):

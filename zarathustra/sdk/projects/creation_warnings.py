@@ -3,8 +3,7 @@
     creation-warnings.json    {"format": "warnings/2", "warnings": [{"text": "…", "objects": false, "files": {…}}]}
 
 `files` has the hashes of the files that a warning is about. Once one of them changes, it no longer applies. A warning
-that `objects` stops a project with a reward, unless that is forced. One with `"above_margin": N` applies only while the
-margin in the terms exceeds N millionths. The file is not published.
+that `objects` stops a project with a reward, unless that is forced. The file is not published.
 """
 
 import hashlib
@@ -15,7 +14,7 @@ from functools import cache, partial
 from pathlib import Path
 from typing import Final
 
-from zarathustra.drafting.findings import BaselineWarning, Flaw, LargeMargin
+from zarathustra.drafting.findings import BaselineWarning, Flaw
 from zarathustra.files.user_files import write_file
 from zarathustra.sdk.projects.folder import ARCHITECTURE, DATA, EVALUATOR, INITIAL, PYTHON_EVALUATOR
 from zarathustra.sdk.projects.objections import Objection
@@ -31,14 +30,13 @@ def save_creation_warnings(folder: Path, warnings: Sequence[str], about: Sequenc
     for warning in warnings:
         names = [INITIAL] if isinstance(warning, BaselineWarning) else about
         files = {name: hash_file(name) for name in names}
-        condition = {"above_margin": warning.limit} if isinstance(warning, LargeMargin) else {}
-        records.append({"text": warning, "objects": isinstance(warning, Flaw), "files": files, **condition})
+        records.append({"text": warning, "objects": isinstance(warning, Flaw), "files": files})
     if records:
         document = {"format": FORMAT, "warnings": records}
         write_file(folder / FILE, (json.dumps(document, ensure_ascii=False, indent=1) + "\n").encode())
 
 
-def load_creation_warnings(folder: Path, margin: int = 0) -> list[str]:
+def load_creation_warnings(folder: Path) -> list[str]:
     """Return the saved warnings that still apply, some as an `Objection`. A missing or damaged file has none."""
     hash_file = cache(partial(_hash_file, folder))
     with suppress(OSError, ValueError, TypeError, KeyError):
@@ -48,7 +46,6 @@ def load_creation_warnings(folder: Path, margin: int = 0) -> list[str]:
                 Objection(record["text"]) if record["objects"] else str(record["text"])
                 for record in document["warnings"]
                 if all(record["files"][name] == hash_file(name) for name in SCORED_FILES if name in record["files"])
-                and ("above_margin" not in record or margin > record["above_margin"])
             ]
     return []
 

@@ -1,7 +1,7 @@
 """Tests for the defences against luck that `project init` sets: hidden rows, the margin, and invitations."""
 
 import re
-from collections.abc import Callable, Sequence
+from collections.abc import Callable
 from dataclasses import replace
 from pathlib import Path
 from typing import Any
@@ -142,29 +142,14 @@ def test_shift_to_the_level_of_a_later_period_wins_nothing() -> None:
     assert "so more rows may not lower it" in draft.notes["margin"]
 
 
-@pytest.mark.parametrize(
-    ("levels", "cure"),
-    [
-        (np.full(2_000, 3), "predict a change from the last known value"),
-        (np.repeat([3, -3] * 40, 25), "last known value, or pass `invited=True`"),
-    ],
-    ids=["another level", "changing levels"],
-)
-async def test_prize_that_drift_makes_unwinnable_is_refused_until_a_margin_is_stated(tmp_path, levels, cure):
+async def test_trend_that_the_baseline_misses_can_be_published(tmp_path):
     table, days = build_table(2_000), np.arange(2_000)
-    table |= {"day": days, "price": table["price"] + levels * (days >= 1_400)}
-    (warning,) = init_competition(folder := tmp_path / "a", table, replace(OPTIONS, time="day")).warnings
-    with pytest.raises(Invalid, match=f"Nobody is likely to win.*{cure}.*--force"):
-        await check_contents(load_project(folder), 12)
+    table |= {"day": days, "price": table["price"] + days / 100}
+    draft = init_competition(folder := tmp_path / "a", table, replace(OPTIONS, time="day"))
 
-    def state(margin: float) -> Sequence[str]:
-        terms = folder / "terms.toml"
-        terms.write_text(re.sub(r"(?m)^margin = [\d.]+", f"margin = {margin:f}", terms.read_text()))
-        return load_project(folder).creation_warnings
-
-    limit = float(re.search(r"terms\.toml to ([\d.]+)", warning)[1])
-    assert state(limit + 0.001) == [warning]
-    assert state(limit) == []
+    assert draft.warnings == []
+    assert "predicts the later level" in draft.notes["margin"]
+    await check_contents(load_project(folder), 12)
 
 
 def test_bigram_model_with_other_biases_or_another_temperature_wins_nothing(tmp_path: Path) -> None:

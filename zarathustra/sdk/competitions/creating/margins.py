@@ -9,8 +9,6 @@ from typing import Final
 from zarathustra.core.competition import MAX_MARGIN
 from zarathustra.core.promotion import jackknife_lower_bound, mean_score
 from zarathustra.core.types import Micro
-from zarathustra.drafting.baselines.validation import BOOSTED, CONSTANT, OWN, UNTUNED, Validation
-from zarathustra.drafting.findings import LargeMargin
 from zarathustra.drafting.options import Options
 from zarathustra.drafting.parts import Parts
 from zarathustra.files.arrays import decode_arrays
@@ -25,18 +23,12 @@ from zarathustra.sdk.competitions.creating.flooding import (
     compute_rarity,
     compute_text_luck,
     estimate_luck,
-    round_gain_up,
 )
-from zarathustra.sdk.projects.prize_and_bond import compute_loss
 from zarathustra.starter_kit.prize import ANY_GAIN
 
 MODULE_SHARE: Final = 0.01  # of the baseline's loss; a larger margin beside a proof would stop honest entrants too
 MARGINS_PER_FULL_GAIN: Final = 3  # at least, if nothing is guaranteed
 COPYING_INVITEES: Final = 5  # are assumed to enter variations of the baseline
-# The gain that an entry can realistically have. All but the first are shares of the baseline's loss.
-SHARE_OF_LEAD: Final = 0.5  # of what the best model gains over a constant
-MIN_REALISTIC, MAX_REALISTIC = 0.04, 0.25
-REALISTIC_WITHOUT_TREES: Final = 0.5
 # Two good models err on mostly the same rows, so their difference has about this share of one score's standard error.
 PAIRED_ERROR: Final = 0.6
 UNPROVEN: Final = (
@@ -83,53 +75,6 @@ def widen_full_gain(share: float, margin: Micro, baseline_loss: int) -> float:
     return max(share, min(percent, 100) / 100)
 
 
-def estimate_realistic_gain(validation: Validation, measure: Measure) -> Micro:
-    """Return a generous limit for an honest entry's gain, rounded up to two digits.
-
-    Boosted trees find most of what a table's inputs say, so an entry adds only a part of their lead over a constant.
-    Nothing of the kind is known about other data, where a pretrained network can be far better than our models.
-    """
-    losses = {name: compute_loss(measure, mean_score(run)) for name, run in validation.runs.items()}
-    baseline = losses[validation.baseline]
-    if CONSTANT not in losses or not losses.keys() & {BOOSTED, UNTUNED}:
-        return round_gain_up(REALISTIC_WITHOUT_TREES * baseline / ONE)
-    best = min(loss for name, loss in losses.items() if name != OWN)  # the host's model may know the validation rows
-    known_gain = max(0, baseline - best)  # by which a reference model beats the baseline
-    from_lead = SHARE_OF_LEAD * (losses[CONSTANT] - min(best, baseline))
-    further_gain = min(max(from_lead, MIN_REALISTIC * best), MAX_REALISTIC * best)
-    return round_gain_up((known_gain + further_gain) / ONE)
-
-
-def object_to_drift(luck: Luck, validation: Validation, measure: Measure, options: Options) -> list[str]:
-    """Return a flaw if a split by time needs a margin that no realistic gain reaches.
-
-    A random split needs no such check: its margin falls with more hidden rows, and the summary says by how much.
-    """
-    limit = estimate_realistic_gain(validation, measure)
-    if not options.time or luck.margin <= limit:
-        return []
-    text = (
-        f"Nobody is likely to win: the margin against luck is {measure.format_gain(luck.margin)} in {measure.name}, "
-        f"and a realistic gain is at most {measure.format_gain(limit)}. "
-    )
-    cures = [
-        "pass a `model` (--model) that predicts the hidden rows' level",
-        "predict a change from the last known value",
-    ]
-    if round_gain_up(luck.calibration) > limit:  # neither another metric nor fewer entries remove this part
-        text += "Merely shifting or scaling the baseline's predictions gains more than that on the hidden rows. "
-    else:
-        if get_metric(measure.metric).uses_top_class:
-            cures.append("score by `metric='log-loss'` (--metric log-loss)")
-        if not options.is_invited:
-            cures.append("pass `invited=True` (--invited)")
-    stated = (
-        f"set `margin` in terms.toml to {limit / ONE:f} or less, in the contracts' unit, with which a variation of the "
-        "baseline can win"
-    )
-    return [LargeMargin(f"{text}To lower the margin, {', or '.join(cures)}. Otherwise, {stated}.", limit)]
-
-
 def predict_margin(luck: Luck, metric: Metric, *, growth: float) -> Micro:
     """Return the margin for `growth` times as many hidden rows. It falls more slowly if only the top class counts."""
     power = 2 / 3 if metric.uses_top_class or metric.top_k else 1
@@ -172,6 +117,8 @@ def advise_on_margin(luck: Luck, measure: Measure, options: Options) -> str:
         lower = measure.format_gain(predict_margin(luck, metric, growth=2))
         same_groups = " and groups" if options.group else ""
         sentences.append(f"With twice as many hidden rows{same_groups}, it would be about {lower}")
+    if options.time:
+        sentences.append("A `model` (--model) that predicts the later level, or a change as the target, can lower it")
     if metric.uses_top_class:
         sentences.append("`metric='log-loss'` (--metric log-loss) leaves less to luck")
     if options.guaranteed and not limit_guarantee(options.guaranteed, luck.margin):

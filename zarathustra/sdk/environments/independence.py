@@ -41,7 +41,9 @@ REMEMBERS: Final = (
     "the environment gives other {subject} for the same seed and actions when it is new than when it is reused. It "
     "keeps something from its constructor or from earlier episodes, such as a counter, a curriculum, running "
     "statistics or a generator with a fixed seed. Operators build a new one for each round, so you would pay for "
-    f"its first episodes only. {SEED_EVERYTHING}"
+    "its first episodes only. If actions should affect later episodes, as with a stock that can be used up, make the "
+    "whole sequence one episode. Keep a curriculum in a wrapper that only your training uses. For other state: "
+    f"{SEED_EVERYTHING}"
 )
 SHARES_STATE: Final = (
     "copies of the environment share state, such as a global, a class attribute, a default argument or a generator "

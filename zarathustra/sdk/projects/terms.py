@@ -223,7 +223,11 @@ def find_problems(terms: Terms, limits: MarketLimits, min_fee: Wei) -> list[str]
         (terms.seed_delay > 1, "seed_delay: must be 2 or more"),
         (terms.max_attempts > 0, "max_attempts: must be 1 or more"),
         (terms.attempt_blocks >= limits.min_attempt_blocks, f"attempt_blocks: must be ≥ {limits.min_attempt_blocks}"),
-        (life <= MAX_TASK_BLOCKS, f"seed_delay + max_attempts × attempt_blocks: must be at most {MAX_TASK_BLOCKS}"),
+        (
+            life <= MAX_TASK_BLOCKS,
+            f"seed_delay + max_attempts × attempt_blocks: must be at most {MAX_TASK_BLOCKS}, found "
+            f"{terms.seed_delay} + {terms.max_attempts} × {terms.attempt_blocks}",
+        ),
         (0 < terms.reveal_blocks <= MAX_REVEAL_BLOCKS, f"reveal_blocks: must be 1 to {MAX_REVEAL_BLOCKS}"),
         (
             limits.min_dispute_blocks <= terms.dispute_blocks <= limits.max_dispute_blocks,

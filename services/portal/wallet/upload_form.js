@@ -136,6 +136,7 @@ export class UploadForm {
       status.finish("bad", explain(error));
     }
     removeEventListener("beforeunload", prevent);
+    find("payee-in-force")?.replaceChildren(); // the action may have changed the wallet
     this.#running = undefined;
     this.#updateControls();
     this.#showEntries();

@@ -211,7 +211,7 @@ def _check_untrained(tried: Preflight, measure: Measure) -> list[str]:
 
 
 def _differs_from_estimate(project: LocalProject, test_score: Micro) -> bool:
-    """Return whether the baseline's score is so far from the metadata's estimate that it must be another model."""
+    """Return whether the baseline's score is so far from its estimate that the model or the rows must differ."""
     metadata = project.spec.metadata
     if metadata.baseline_score is None:
         return False
@@ -223,15 +223,16 @@ def _differs_from_estimate(project: LocalProject, test_score: Micro) -> bool:
 
 
 def _describe_new_estimate(project: LocalProject, test_score: Micro) -> str:
-    """Tell the owner which values to set after replacing the baseline."""
+    """Tell the owner which values to set if the baseline's estimate is wrong."""
     loss = compute_loss(project.measure, test_score)
     rounded_loss = int(float(f"{loss:.3g}"))  # the exact score on the hidden rows must not be published
     rounded_score = (project.measure.best or 0) - rounded_loss
     has_prize = (project.measure.is_plain_gain or project.spec.has_own_module) and not project.terms.is_class
     in_terms = f", and baseline_loss = {rounded_loss / ONE:.6f} in terms.toml" if has_prize else ""
     return (
-        'The baseline scores differently than creation estimated. If you have replaced it, set "baselineScore": '
-        f"{rounded_score} in metadata.json{in_terms}."
+        "The baseline scores very differently on the hidden rows than the estimate that entrants see. If you have "
+        f'replaced it, or if later rows differ from earlier ones, set "baselineScore": {rounded_score} in '
+        f"metadata.json{in_terms}."
     )
 
 

@@ -147,6 +147,7 @@ async def test_form_shows_the_wallet_that_another_browser_has_named_and_keeps_it
         await other.visitor.sees(f"A prize for any of your entries goes to {earlier}")
         assert "nothing was submitted" in await other.submit(write(1.1), payee=wallet, answer="Cancel")
         assert f"goes to {wallet}" in await other.submit(write(1.1), answer="Change the wallet")
+        assert earlier not in await other.visitor.tab.locator("#payee-in-force").text_content()
 
         await tab.reload()
         await visitor.inspect(f"A prize for any of your entries goes to {wallet}")

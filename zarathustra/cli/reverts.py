@@ -124,7 +124,7 @@ MEANINGS: Final[Mapping[str, str]] = MappingProxyType(
         "NotAttestationCenter": "Only the deployment's AttestationCenter may call this.",
         "NotAvsLogic": "Only the deployment's AvsLogic may call this.",
         "NotConflicting": "The two votes do not contradict each other.",
-        "NotContributor": "Only the account that committed this submission may reveal it.",
+        "NotContributor": "Only the account that committed this submission may reveal, offer or extend it.",
         "NotEffectiveAttempt": "Only the current attempt, which is the second argument, can be rejected.",
         "NotInOperatorSet": "The sender is not the operator in the named slot of the task's set.",
         "NotPayer": "Only the account that paid this claim's bond may do this.",

@@ -56,7 +56,7 @@ async def try_in_process(reader: Reader, project_id: ProjectId, model: bytes) ->
     """Do a dry run with the simnet's evaluator, because a sandboxed worker cannot run in simulated time."""
     project = await reader.market.fetch_project(project_id)
     request = square_request(champion=await fetch_model(reader, project_id, project.champion_index), challenger=model)
-    result, pairs = await repeat_evaluation(_score, request, ENGINE)
+    result, pairs = await repeat_evaluation(_score, request, ENGINE, project)
     return build_trial(compute_scores(result), None, project, pairs)
 
 

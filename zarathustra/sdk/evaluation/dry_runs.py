@@ -36,7 +36,7 @@ from zarathustra.formats.tensor_file import read_metadata
 from zarathustra.formats.text_tasks import has_text_tasks
 from zarathustra.formats.versions import find_level, has_goal
 from zarathustra.relaying.ranking import LatePlace
-from zarathustra.scoring.evaluation import Score, evaluate, tie_failed_rounds
+from zarathustra.scoring.evaluation import Score, build_jobs, evaluate, tie_failed_rounds
 from zarathustra.scoring.jobs import ScoringJob
 from zarathustra.scoring.scorer import Scorer
 from zarathustra.sdk.evaluation.clipping import describe_clipping
@@ -73,7 +73,8 @@ OTHER_FROZEN_WEIGHTS: Final = (
 )
 
 Evaluate = Callable[[EvaluateRequest], Awaitable[EvaluateResult]]
-Pairs = Sequence[tuple[ModelRun, ModelRun]]  # of champion and challenger, on equal data
+Pair = tuple[ModelRun, ModelRun]  # of champion and challenger, on equal data unless the challenger is far ahead
+Pairs = Sequence[Pair]
 
 
 class ScoredOn(StrEnum):
@@ -224,7 +225,7 @@ async def _try_against_champion(
             jobs.append(job)
             return await score(job)
 
-        result, pairs = await repeat_evaluation(record_job, request, engine)
+        result, pairs = await repeat_evaluation(record_job, request, engine, project)
         warnings = await describe_clipping(score, jobs[-1], pairs[-1][1], artefacts.spec) if pairs else ()
     if not is_sandboxed:
         warnings = (*warnings, NOT_SANDBOXED)
@@ -234,8 +235,7 @@ async def _try_against_champion(
     )
     warnings = (*warnings, *check_cap_loss(trial))
     if pairs and has_goal(request.evaluator):
-        sample = [round_score for _, challenger in pairs for round_score in challenger.scores]
-        champions = [round_score for champion, _ in pairs for round_score in champion.scores]
+        champions, sample = _join_rounds(pairs)
         noise = check_test_noise(project.params, compute_standard_error(sample, trial.rounds))
         warnings = (*warnings, *(check_rare_failures(champions, sample) or noise))
     if pairs and has_text_tasks(request.evaluator):
@@ -356,27 +356,71 @@ def _build_request(project: Project, artefacts: Artefacts, parameters: bytes) ->
     )
 
 
-async def repeat_evaluation(score: Score, request: EvaluateRequest, engine: str) -> tuple[EvaluateResult, Pairs]:
+async def repeat_evaluation(
+    score: Score, request: EvaluateRequest, engine: str, project: Project
+) -> tuple[EvaluateResult, Pairs]:
     """Repeat a local evaluation with new random seeds while time allows. Stop early if one gives no scores.
 
-    Returns the last evaluation's result, and a pair of score records for each seed: those of the project's best model,
-    and those of the submitted model. The list of pairs is empty if an evaluation gave no scores.
+    Returns the last whole evaluation's result, and a pair of score records for each seed: those of the project's best
+    model, and those of the submitted model. The list of pairs is empty if an evaluation gave no scores.
     """
-    pairs: list[tuple[ModelRun, ModelRun]] = []
+    pairs: list[Pair] = []
     end = time.monotonic() + DRAWING_SECONDS
     while True:
-        runs: list[ModelRun] = []
-
-        async def record_run(job: ScoringJob, runs: list[ModelRun] = runs) -> ModelRun:
-            runs.append(await score(job))
-            return runs[-1]
-
-        result = await evaluate(record_run, replace(request, seed=Seed(secrets.token_bytes(32))), engine)
-        if result.code is not Code.VALID:
+        request = replace(request, seed=Seed(secrets.token_bytes(32)))
+        if (pair := await _confirm_lead(score, request, project, pairs)) is None:
+            result, pair = await _evaluate_pair(score, request, engine)
+        if pair is None:
             return result, []
-        pairs.append((tie_failed_rounds(runs[0], runs[-1]), runs[-1]))
+        pairs.append(pair)
         if len(pairs) == MAX_DRAWINGS or time.monotonic() > end:
             return result, pairs
+
+
+async def _evaluate_pair(score: Score, request: EvaluateRequest, engine: str) -> tuple[EvaluateResult, Pair | None]:
+    runs: list[ModelRun] = []
+
+    async def record_run(job: ScoringJob) -> ModelRun:
+        runs.append(await score(job))
+        return runs[-1]
+
+    result = await evaluate(record_run, request, engine)
+    if result.code is not Code.VALID:
+        return result, None
+    return result, (tie_failed_rounds(runs[0], runs[-1]), runs[-1])
+
+
+async def _confirm_lead(score: Score, request: EvaluateRequest, project: Project, pairs: Pairs) -> Pair | None:
+    """Score only the challenger if it is far ahead, and pair it with an earlier run of the champion if it stays so.
+
+    Further seeds then serve only to find the challenger's rare failures. None means that the seed needs both models.
+    """
+    # Without a goal, the rule also compares single samples, which must be paired.
+    if not (pairs and has_goal(request.evaluator) and _is_far_ahead(project, pairs)):
+        return None
+    _, challenger_job = build_jobs(request)
+    try:
+        pair = pairs[0][0], await score(challenger_job)
+    except Invalid:  # only a whole evaluation tells whether the model or the evaluator is at fault
+        return None
+    return pair if _is_far_ahead(project, [*pairs, pair]) else None
+
+
+def _is_far_ahead(project: Project, pairs: Pairs) -> bool:
+    """Return whether the challenger would win an uncapped reward, however the two models' rounds were paired."""
+    champion_rounds, challenger_rounds = _join_rounds(pairs)
+    smallest_gain = min(challenger_rounds) - max(champion_rounds)
+    largest_reward = compute_reward(project.params, max(challenger_rounds) - min(champion_rounds))
+    unpaid = compute_unpaid(project.params, Ledger.of(project), min(challenger_rounds))
+    return smallest_gain > project.params.min_gain and (unpaid is None or unpaid >= largest_reward)
+
+
+def _join_rounds(pairs: Pairs) -> tuple[list[Micro], list[Micro]]:
+    """Return the champion's and the challenger's round scores on all seeds."""
+    return (
+        [round_score for champion, _ in pairs for round_score in champion.scores],
+        [round_score for _, challenger in pairs for round_score in challenger.scores],
+    )
 
 
 async def evaluate_jailed(request: EvaluateRequest) -> EvaluateResult:

@@ -16,7 +16,7 @@ from zarathustra.formats.measures import Measure, describe_evaluator
 from zarathustra.formats.python_evaluator import is_python  # noqa: TID251
 from zarathustra.formats.score_scale import find_score_scale
 from zarathustra.formats.work import MAX_ROUNDS
-from zarathustra.sdk.evaluation.win_probability import Pool, Rule, estimate_promotion_probability
+from zarathustra.sdk.evaluation.win_probability import Pool, Rule, is_promoted_at_least
 
 ONE: Final = Micro(1_000_000)
 NANO: Final = 10**9
@@ -105,7 +105,7 @@ def _build_detector(
 
     def detects_gain(gain: Micro, tried_rule: Rule) -> bool:
         challenger = simulate(gain)
-        return challenger is not None and estimate_promotion_probability(champion, challenger, tried_rule) >= USUAL
+        return challenger is not None and is_promoted_at_least(USUAL, champion, challenger, tried_rule)
 
     return detects_gain
 

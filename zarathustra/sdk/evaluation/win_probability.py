@@ -85,6 +85,17 @@ def estimate_promotion_probability(champion: Pool, challenger: Pool, rule: Rule)
     return sum(verdict.gain >= rule.min_gain for verdict in simulate_verdicts(champion, challenger, rule)) / TASKS
 
 
+def is_promoted_at_least(share: float, champion: Pool, challenger: Pool, rule: Rule) -> bool:
+    """Return whether `estimate_promotion_probability` reaches `share`, and stop simulating once it cannot."""
+    possible_wins = TASKS
+    for verdict in simulate_verdicts(champion, challenger, rule):
+        if verdict.gain < rule.min_gain:
+            possible_wins -= 1
+        if possible_wins / TASKS < share:
+            return False
+    return True
+
+
 def simulate_verdicts(champion: Pool, challenger: Pool, rule: Rule) -> Iterator[SimulatedVerdict]:
     """Yield the results of TASKS simulated evaluations. The two pools must be paired by round."""
     random = np.random.default_rng(0)  # fixed seed, so the estimate is reproducible

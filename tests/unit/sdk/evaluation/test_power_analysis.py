@@ -1,5 +1,7 @@
 """Tests for estimating promotion chances and suggesting terms from the rounds of a few trial evaluations."""
 
+from dataclasses import replace
+
 import numpy as np
 import pytest
 
@@ -7,7 +9,7 @@ from tests.kit.scoring.artefacts import PYTHON_EVALUATOR, evaluator
 from zarathustra.core.promotion import ModelRun
 from zarathustra.core.types import Micro, Ppm
 from zarathustra.sdk.evaluation.power_analysis import advise, find_loss_range, measure_skew
-from zarathustra.sdk.evaluation.win_probability import Pool, Rule, estimate_promotion_probability
+from zarathustra.sdk.evaluation.win_probability import Pool, Rule, estimate_promotion_probability, is_promoted_at_least
 
 ROUNDS, SAMPLES = 32, 256
 RULE = Rule(ROUNDS, Micro(1_000), Ppm(10_000))
@@ -41,6 +43,15 @@ def test_better_challenger_has_a_higher_promotion_chance() -> None:
     assert chances[0] < 0.05
     assert chances[0] <= chances[1] <= chances[2]
     assert chances[2] == 1.0
+
+
+def test_stopping_the_simulation_early_does_not_change_its_answer() -> None:
+    rule = replace(RULE, is_worst_half=True)
+    challenger = Pool.of([NEIGHBOUR]).lift(MEAN + 3_000, ZERO)
+    chance = estimate_promotion_probability(CHAMPION, challenger, rule)
+    assert 0 < chance < 1
+    assert is_promoted_at_least(chance, CHAMPION, challenger, rule)
+    assert not is_promoted_at_least(chance + 0.005, CHAMPION, challenger, rule)
 
 
 @pytest.mark.parametrize("raw", [evaluator(metric="mse"), PYTHON_EVALUATOR], ids=["declared", "code"])

@@ -8,7 +8,6 @@ its children, and compares both with one whole scoring in a new sandbox. It need
 import asyncio
 import os
 import tempfile
-import time
 from collections.abc import Awaitable
 from contextlib import nullcontext
 from dataclasses import replace
@@ -33,7 +32,7 @@ from zarathustra.scoring.scorer import Scorer
 from zarathustra.sdk.publishing.checking import run_checks
 from zarathustra.sdk.publishing.flow import publish_folder
 from zarathustra.sdk.publishing.folders import load_project
-from zarathustra.telemetry.child_processes import measure_descendants
+from zarathustra.telemetry.child_processes import read_cpu_seconds
 
 
 async def measure(work: Awaitable[object]) -> tuple[int, float]:
@@ -45,14 +44,10 @@ async def measure(work: Awaitable[object]) -> tuple[int, float]:
         rounds += 1
         return await run_round(*arguments, **options)
 
-    before = _read_cpu_seconds()
+    before = read_cpu_seconds()
     with patch.object(OwnerCode, "run_round", count_round):
         await work
-    return rounds, _read_cpu_seconds() - before
-
-
-def _read_cpu_seconds() -> float:
-    return time.process_time() + measure_descendants().cpu_seconds
+    return rounds, read_cpu_seconds() - before
 
 
 async def score_once(folder: Path) -> None:

@@ -23,14 +23,15 @@ class Stopwatch:
 
     def __init__(self) -> None:
         self._started = time.monotonic()
-        self._cpu_before = _read_cpu_seconds()
+        self._cpu_before = read_cpu_seconds()
 
     def read(self) -> float:
         """Return the CPU seconds so far, or the elapsed time if that is less, as it is with several busy threads."""
-        return min(time.monotonic() - self._started, max(0.0, _read_cpu_seconds() - self._cpu_before))
+        return min(time.monotonic() - self._started, max(0.0, read_cpu_seconds() - self._cpu_before))
 
 
-def _read_cpu_seconds() -> float:
+def read_cpu_seconds() -> float:
+    """Return the CPU time of this process and its descendants. Only Linux has it, so other systems use the clock."""
     has_proc = sys.platform == "linux"
     return time.process_time() + measure_descendants().cpu_seconds if has_proc else time.monotonic()
 

@@ -22,6 +22,7 @@ from zarathustra.sdk.network.client import open_client
 from zarathustra.sdk.network.config import NetworkFile
 from zarathustra.sdk.projects.definition import Terms
 from zarathustra.signing.keys import EcdsaSecretKey
+from zarathustra.store.port import ArtefactReader
 
 DROP = """(text) => {
   const dataTransfer = new DataTransfer();
@@ -69,6 +70,43 @@ async def open_upload_scene(
     market: TestMarket, node_url: str, folder: Path, draft: Draft, terms: Terms, width: int = 1_440, **settings: Any
 ) -> AsyncIterator[UploadScene]:
     """Publish a draft, and open its page in a browser. `settings` are the relayers'."""
+    async with (
+        publish_with_relayers(market, node_url, folder, draft, terms, **settings) as published,
+        published.open_scene(width) as scene,
+    ):
+        yield scene
+
+
+@dataclass(frozen=True)
+class RelayedContest:
+    """A published competition, with the store and the relayers that serve it."""
+
+    contest: Contest
+    relayers: list[RunningRelayer]
+    network: NetworkFile
+    node_url: str
+    store: ArtefactReader
+
+    @asynccontextmanager
+    async def open_scene(self, width: int = 1_440) -> AsyncIterator[UploadScene]:
+        """Start a portal, and open the competition's page in a browser."""
+        market, folder = self.contest.market, self.contest.folder
+        urls = {"public_relayer_urls": tuple(one.url for one in self.relayers), "public_rpc_urls": (self.node_url,)}
+        async with (
+            open_tab(viewport={"width": width, "height": 900}, reduced_motion="reduce") as tab,
+            open_live_site(folder, market.rpc, market.deployment, self.store, poll_s=1.0, **urls) as site,
+        ):
+            await site.wait_for("/projects/1/enter", 'id="upload"')
+            visitor = Visitor(tab, Wallet(ZERO_ADDRESS, self.node_url, site.session), site, folder)  # never injected
+            await visitor.open("/projects/1")
+            yield UploadScene(self.contest, self.relayers, visitor)
+
+
+@asynccontextmanager
+async def publish_with_relayers(
+    market: TestMarket, node_url: str, folder: Path, draft: Draft, terms: Terms, **settings: Any
+) -> AsyncIterator[RelayedContest]:
+    """Publish a draft, and start two relayers with these settings."""
     async with AsyncExitStack() as stack:
         enter = stack.enter_async_context
         network = NetworkFile((node_url,), await enter(serve_store(folder / "store")), market.record)
@@ -82,10 +120,4 @@ async def open_upload_scene(
             key, data = EcdsaSecretKey.from_int(0x7E1A + number), folder / f"relayer-{number}"
             relayers.append(await enter(run_relayer(contest, key=key, data_dir=data, **settings)))
         await relayers[0].client.put_labels(contest.project_id, draft.leaderboard_labels)
-        urls = {"public_relayer_urls": tuple(one.url for one in relayers), "public_rpc_urls": (node_url,)}
-        tab = await enter(open_tab(viewport={"width": width, "height": 900}, reduced_motion="reduce"))
-        site = await enter(open_live_site(folder, market.rpc, market.deployment, store, poll_s=1.0, **urls))
-        await site.wait_for("/projects/1/enter", 'id="upload"')
-        visitor = Visitor(tab, Wallet(ZERO_ADDRESS, node_url, site.session), site, folder)  # never injected
-        await visitor.open("/projects/1")
-        yield UploadScene(contest, relayers, visitor)
+        yield RelayedContest(contest, relayers, network, node_url, store)

@@ -1,0 +1,1 @@
+"""The steps that owners and contributors wait for, beside their own libraries."""

@@ -379,7 +379,7 @@ def describe_folder() -> Facts:
     if (FOLDER / "evaluator.py").exists():
         formats["evaluator"] = find_opt_in_format((FOLDER / "evaluator.py").read_bytes())
     return {
-        "files": {path.as_posix(): True for path in Path().rglob("*") if path.is_file()},
+        "files": {path.as_posix(): True for path in Path().rglob("*") if path.is_file() and path.suffix != ".pyc"},
         "formats": formats,
         "terms": {name: value for name, value in terms.items() if name in MONEY},
     }

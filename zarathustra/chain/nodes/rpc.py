@@ -452,15 +452,15 @@ def _parse_number(answer: Any) -> BlockNumber:
 async def _exchange(http: HttpClient, address: str, body: bytes) -> Response:
     """POST a JSON-RPC request and return the HTTP response.
 
-    The request is repeated once if the server closes the connection, because a keep-alive connection may just have
-    expired. Redirects are followed with the same POST.
+    The request is repeated once if the server closes the connection: a keep-alive connection may just have expired,
+    and a reverse proxy occasionally aborts a healthy response. Redirects are followed with the same POST.
     """
     url = URL(address)
     for hop in range(MAX_HOPS):
         try:
             response = await http.request("POST", url, body=body, headers=JSON_HEADERS, max_bytes=MAX_ANSWER_BYTES)
         except HttpError as error:
-            if hop or not error.is_dropped:
+            if hop or not (error.is_dropped or error.is_cut_off):
                 raise
             continue
         if response.status not in REDIRECTING_STATUSES or "Location" not in response.headers:

@@ -121,8 +121,17 @@ class HungUp(web.StreamResponse):
         request.transport.close()
 
 
-async def test_call_reconnects_when_a_keep_alive_connection_was_closed() -> None:
-    answers = iter([{"id": 0, "result": "0x5"}, HungUp(), {"id": 0, "result": "0x6"}])
+class Aborted(web.StreamResponse):
+    """A response whose connection closes after its headers and a part of its body."""
+
+    async def prepare(self, request: web.BaseRequest) -> None:
+        request.transport.write(b'HTTP/1.1 200 OK\r\nContent-Length: 99\r\n\r\n{"id":')
+        request.transport.close()
+
+
+@pytest.mark.parametrize("failure", [HungUp, Aborted])
+async def test_call_reconnects_when_its_connection_was_closed(failure) -> None:
+    answers = iter([{"id": 0, "result": "0x5"}, failure(), {"id": 0, "result": "0x6"}])
     async with serve(lambda _body: next(answers)) as node, HttpRpc([node.url]) as rpc:
         assert [await rpc.call("a"), await rpc.call("a")] == ["0x5", "0x6"]
 

@@ -287,3 +287,15 @@ def hidden_curriculum():
             return super().step(action if len(wins) < 2 else 1 - action)
 
     return gym.wrappers.TimeLimit(Hidden(), 12)
+
+
+def late_curriculum():
+    """Build an environment that pays nothing after a million steps, which a closure counts."""
+    steps = 0
+
+    def pay(reward):
+        nonlocal steps
+        steps += 1
+        return reward if steps < 1_000_000 else 0.0
+
+    return gym.wrappers.TransformReward(pole(), pay)

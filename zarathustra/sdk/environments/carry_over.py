@@ -15,7 +15,7 @@ import numpy as np
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.sdk.environments.differences import STARTS, are_equal, list_differences
-from zarathustra.sdk.environments.independence import MAX_STICKY_SHARE, Source
+from zarathustra.sdk.environments.independence import KEEP_CURRICULUM_OUT, MAX_STICKY_SHARE, Source
 from zarathustra.sdk.environments.playing import Player, Records, seed_globals
 from zarathustra.sdk.environments.sources import opening
 from zarathustra.sdk.environments.variables import (
@@ -35,8 +35,7 @@ MAX_STEPS: Final = 64
 CARRIES_OVER: Final = (
     "the environment keeps `{name}` from one episode to the next: `{function}` can change it, and it affects the "
     "{subject} after a `reset`, as the level of a curriculum does. Operators build a new environment for each round, "
-    "so you would pay for its first episodes only. Set it again in `reset`. Keep a curriculum out of `env`, and draw "
-    "the level from `self.np_random` instead"
+    f"so you would pay for its first episodes only. Set it again in `reset`. {KEEP_CURRICULUM_OUT}"
 )
 
 

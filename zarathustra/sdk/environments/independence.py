@@ -34,6 +34,10 @@ MAX_STICKY_SHARE: Final = 0.4
 SEED_EVERYTHING: Final = (
     "In `reset`, call `super().reset(seed=seed)`, draw the start from `self.np_random`, and set all other state again"
 )
+KEEP_CURRICULUM_OUT: Final = (
+    "Keep a curriculum in a wrapper that only your training uses, and give `env` the level that you pay for, or draw "
+    "the level from `self.np_random`"
+)
 FIXED_EPISODES: Final = (
     f"the environment plays the same episode for every seed, so a policy could memorize it. {SEED_EVERYTHING}"
 )
@@ -42,8 +46,8 @@ REMEMBERS: Final = (
     "keeps something from its constructor or from earlier episodes, such as a counter, a curriculum, running "
     "statistics or a generator with a fixed seed. Operators build a new one for each round, so you would pay for "
     "its first episodes only. If actions should affect later episodes, as with a stock that can be used up, make the "
-    "whole sequence one episode. Keep a curriculum in a wrapper that only your training uses. For other state: "
-    f"{SEED_EVERYTHING}"
+    f"whole sequence one episode. {KEEP_CURRICULUM_OUT}. Otherwise, call `super().reset(seed=seed)` in `reset`, draw "
+    "the start from `self.np_random`, and set all other state again"
 )
 SHARES_STATE: Final = (
     "copies of the environment share state, such as a global, a class attribute, a default argument or a generator "

@@ -58,12 +58,12 @@ class Unseeded:
 def require_same_episodes_without_seed(player: Player, source: Source) -> None:
     """Raise Invalid if a seed does more than to seed generators."""
     seeded = in_turn(player, source)(plan_episodes(effort=0.5), 0)
-    unseeded = in_turn(player, _drop_seeds(source, sets_generator=True))(seeded, 0)
+    unseeded = in_turn(player, drop_seeds(source, sets_generator=True))(seeded, 0)
     if are_equal(seeded, unseeded):
         return
     # The seed reaches something besides `np_random`. If a seeded `reset` changes the episode after it in the same way
     # for every seed, that is no generator. Otherwise it may be one, and only averages can be compared.
-    restart = in_turn(player, _drop_seeds(source, sets_generator=True, restarts=True))
+    restart = in_turn(player, drop_seeds(source, sets_generator=True, restarts=True))
     restarted = restart(seeded, 0)
     if (subjects := list_differences(unseeded, restarted)) and are_equal(restarted, restart(seeded, 1)):
         raise Invalid(Reason.BAD_ARGUMENT, SEED_CHANGES_EPISODES.format(subject=subjects[0]))
@@ -80,13 +80,15 @@ def _have_other_averages(player: Player, source: Source) -> bool:
     for attempt in range(2):
         repeating = replace(player, first_seed=attempt * POLICY_EPISODES, repeats_actions=True)
         seeded = in_turn(repeating, source)(plan_sample(), attempt)
-        shifted &= find_shifts(seeded, in_turn(repeating, _drop_seeds(source))(seeded, attempt))
+        shifted &= find_shifts(seeded, in_turn(repeating, drop_seeds(source))(seeded, attempt))
         if not shifted.any():
             return False
     return True
 
 
-def _drop_seeds(source: Source, *, sets_generator: bool = False, restarts: bool = False) -> Source:
+def drop_seeds(source: Source, *, sets_generator: bool = False, restarts: bool = False) -> Source:
+    """Return a source of the same environments, each wrapped in `Unseeded`."""
+
     @contextmanager
     def open_unseeded(attempt: int) -> Iterator[Callable[[], Any]]:
         with source(attempt) as make:

@@ -15,7 +15,9 @@ import numpy as np
 from zarathustra.sdk.environments.stores import GLOBAL, Program, Store, list_names
 
 # The code of these packages is not read. Playing finds Gymnasium's wrappers with state, because none has a gate.
-LIBRARIES: Final = frozenset({"gymnasium", "stable_baselines3", "numpy", "scipy", *sys.stdlib_module_names})
+LIBRARIES: Final = frozenset(
+    {"gymnasium", "stable_baselines3", "numpy", "scipy", "zarathustra", *sys.stdlib_module_names}
+)
 MISSING: Final = object()
 NUMBERS: Final = (int, float, np.number)
 CONTAINERS: Final = (np.ndarray, list, deque, set, dict)

@@ -30,6 +30,11 @@ def test_curriculum_that_no_policy_at_hand_unlocks_is_refused(kit):
         kit.check(nn.Linear(1, 2), kit.Levels, max_steps=4)
 
 
+def test_curriculum_in_a_closure_is_refused(kit):
+    with pytest.raises(Invalid, match=r"other rewards for the same seed and actions once its counters \(`steps`\)"):
+        kit.check(nn.Linear(4, 2), kit.late_curriculum)
+
+
 def test_class_that_was_changed_after_its_definition_is_refused(kit, monkeypatch):
     monkeypatch.setattr(kit.Matching, "step", lambda env, _action: (env.shown, 1.0, False, False, {}))
     monkeypatch.setattr(kit.Matching.step, "__module__", "elsewhere")

@@ -148,7 +148,7 @@ async def test_trend_that_the_baseline_misses_can_be_published(tmp_path):
     draft = init_competition(folder := tmp_path / "a", table, replace(OPTIONS, time="day"))
 
     assert draft.warnings == []
-    assert "predicts the later level" in draft.notes["margin"]
+    assert "that follows the trend" in draft.notes["margin"]
     await check_contents(load_project(folder), 12)
 
 

@@ -118,7 +118,10 @@ def advise_on_margin(luck: Luck, measure: Measure, options: Options) -> str:
         same_groups = " and groups" if options.group else ""
         sentences.append(f"With twice as many hidden rows{same_groups}, it would be about {lower}")
     if options.time:
-        sentences.append("A `model` (--model) that predicts the later level, or a change as the target, can lower it")
+        sentences.append(
+            "To lower it, pass a `model` (--model) that follows the trend, or make the target the change from an "
+            "earlier value"
+        )
     if metric.uses_top_class:
         sentences.append("`metric='log-loss'` (--metric log-loss) leaves less to luck")
     if options.guaranteed and not limit_guarantee(options.guaranteed, luck.margin):

@@ -4,7 +4,7 @@ import ast
 import inspect
 import sys
 from collections import Counter, deque
-from collections.abc import Collection, Iterator, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 from enum import Enum
@@ -111,25 +111,32 @@ def read_program(env: Any, evaluator: str) -> Program:
 def find_variables(env: Any, program: Program) -> list[Variable]:
     """Return the variables that can be written with this environment's settings, if `reset` gets no options."""
     written, variables = {store.name for store in program.stores if store.owner}, []
-    for path, holder in find_holders(env).items():
+    holders = find_holders(env)
+    for path, holder in holders.items():
         stores = [store for store in program.stores if store.name and store.owner in holder.names]
         if isinstance(holder.value, type):
             stores = [store for store in stores if not store.is_on_instance]
-        stores = [store for store in stores if not _is_disabled(store, holder, written)]
+        stores = [store for store in stores if not _is_disabled(store, _find_self(store, holders), written)]
         for name in sorted({store.name for store in stores}):
             variables.append(Variable(path, name, [store for store in stores if store.name == name]))
     return variables
 
 
-def _is_disabled(store: Store, holder: Holder, written: set[str]) -> bool:
+def _find_self(store: Store, holders: Mapping[str, Holder]) -> Any:
+    """Return the `self` of the method that has a store, such as a wrapper that writes to its environment."""
+    named = (holder.value for holder in holders.values() if store.function.class_name in holder.names)
+    return next((value for value in named if not isinstance(value, type)), None)
+
+
+def _is_disabled(store: Store, owner: Any, written: set[str]) -> bool:
     if "options" in list_names([store.value]):
         return True
     for guard in store.guards:
         has_call = any(isinstance(node, ast.Call) for node in ast.walk(guard))
         if list_names([guard]) & written or has_call:
             continue
-        with suppress(Exception):  # the condition uses a local variable, so it is no setting
-            if not eval(ast.unparse(guard), {"self": holder.value, "options": None}):  # noqa: S307  (the owner's code)
+        with suppress(Exception):  # the condition uses a local variable or an unknown `self`, so it is no setting
+            if not eval(ast.unparse(guard), {"self": owner, "options": None}):  # noqa: S307  (the owner's code)
                 return True
     return False
 

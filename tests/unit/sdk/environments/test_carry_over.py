@@ -17,7 +17,11 @@ STATE, LEVEL = {{"level": 0, "size": 3}}, 0
 
 class Coach:
     def __init__(self):
-        self.stage = "easy"
+        self.stage, self.is_active = "easy", False
+
+    def train(self, env):
+        if self.is_active:
+            env.level += 1
 
     def promote(self):
         self.stage = "hard"
@@ -66,6 +70,7 @@ def check(reset="", step="", reward="reward"):
         ("score", "self.level = int(self.score >= 3)", "", "self.level"),
         ("history", "self.history.append(self.score)", "", "np.mean(self.history[-20:]) > 3"),
         ("stage", "", "if won: self.coach.promote()", "self.coach.stage == 'hard'"),
+        ("level", "self.coach.is_active = True", "if won: self.coach.train(self)", "self.level"),
         ("prize", "", "if won: reward = self.prize; self.prize /= 2", "reward"),
         ("is_claimed", "", "if won and not self.is_claimed: reward = 5; self.is_claimed = True", "reward"),
         ("wins", "", "self.wins += won", "self.wins > 50_000"),
@@ -100,6 +105,7 @@ def test_state_behind_a_gate_is_refused(name, reset, step, reward):
         pytest.param("[setattr(self, k, v) for k, v in (options or {}).items()]", "", "self.level", id="named options"),
         pytest.param("[setattr(self, k, v) for k, v in STATE.items()]", "", "self.level", id="restored by name"),
         pytest.param("", "if self.has_curriculum and won: self.level += 1", "self.level", id="disabled curriculum"),
+        pytest.param("", "if won: self.coach.train(self)", "self.level", id="disabled in another object"),
         pytest.param("", "if won: last = 1; self.last = last; reward = self.last", "reward", id="scratch"),
         pytest.param("", "STATE['level'] += 1", "STATE['size'] + self.level", id="settings"),
         pytest.param("", "self.last = self.last if reward < 0.1 else action", "self.last", id="sticky action"),

@@ -5,7 +5,7 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 from functools import partial
-from itertools import cycle, islice
+from itertools import count, cycle, islice
 from types import FunctionType, MethodType, ModuleType, SimpleNamespace
 from typing import Any, Final
 
@@ -22,7 +22,7 @@ Path = tuple[Any, ...]  # the attributes, keys and indexes that lead from the en
 
 @dataclass(frozen=True)
 class Reading:
-    """A number or the length of a list, with the object that holds it."""
+    """A number with the object that holds it, or a list with its length, or an `itertools.count` with its position."""
 
     holder: Any
     value: float
@@ -63,12 +63,15 @@ def skip_ahead(env: Any, counters: Sequence[Counter], size: int) -> None:
     for counter in counters:
         if (reading := readings.get(counter.path)) is None:
             continue
+        value = (size if counter.change > 0 else -size) - counter.change
         if reading.is_length:
             recent = list(reading.holder)[-int(counter.change) :]
             reading.holder.extend(islice(cycle(recent), ADDED_ITEMS if counter.change > 0 else 0))
-            continue
-        value = (size if counter.change > 0 else -size) - counter.change
-        if (value - reading.value) * counter.change > 0:  # a counter never runs backwards
+        elif (value - reading.value) * counter.change <= 0:
+            continue  # a counter never runs backwards
+        elif isinstance(reading.holder, count):
+            deque(islice(reading.holder, int(abs(value - reading.value))), maxlen=0)  # consumes that many numbers
+        else:
             with suppress(AttributeError, OverflowError, TypeError):  # a tuple, or an array of small integers
                 _write(reading.holder, counter.path[-1], value)
 
@@ -78,9 +81,13 @@ def _read_numbers(env: Any) -> dict[Path, Reading]:
     for path, holder, members in islice(_walk(env), MAX_OBJECTS):
         if isinstance(holder, list | deque):
             readings[path] = Reading(holder, len(holder), is_length=True)
+        elif isinstance(holder, count):
+            next_number = repr(holder).removeprefix("count(").removesuffix(")").partition(",")[0]
+            readings[path] = Reading(holder, float(next_number))
         for key, member in members.items():
-            if isinstance(member, NUMBERS) and np.isrealobj(member):
-                readings[*path, key] = Reading(holder, member.item() if isinstance(member, np.number) else member)
+            number = member.item() if isinstance(member, np.number) else member
+            if isinstance(number, int | float):
+                readings[*path, key] = Reading(holder, number)
     return readings
 
 

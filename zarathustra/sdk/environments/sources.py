@@ -1,5 +1,6 @@
 """Opens the owner's original environment or the published one for a check, and leaves this process as it was."""
 
+import logging
 import sys
 import warnings
 from collections.abc import Callable, Collection, Iterator
@@ -18,12 +19,23 @@ from zarathustra.sdk.environments.playing import seed_globals
 def opening(make: Callable[[], Any], attempt: int) -> Iterator[Callable[[], Any]]:
     """Yield `make`. The attempt decides what generators without a seed draw, but the global ones always start alike."""
     key = attempt.to_bytes(16, "big")
-    with restoring_process():
+    with restoring_process(), _hiding_logged_warnings():
         warnings.simplefilter("ignore")  # they would be about our random actions, or about a repeated registration
         seed_process(key)
         seed_python_generators(key)
         seed_globals(0, 0)
         yield make
+
+
+@contextmanager
+def _hiding_logged_warnings() -> Iterator[None]:
+    """A package may log a warning when it is imported, which the checks do hundreds of times."""
+    previous = logging.root.manager.disable
+    logging.disable(max(previous, logging.WARNING))
+    try:
+        yield
+    finally:
+        logging.disable(previous)
 
 
 @dataclass(frozen=True)

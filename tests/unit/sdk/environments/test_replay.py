@@ -1,5 +1,6 @@
 """A curriculum is refused wherever it keeps its state and however late it advances. Logs and caches pass."""
 
+import logging
 from contextlib import contextmanager
 
 import pytest
@@ -12,7 +13,7 @@ from zarathustra.sdk.environments.sources import opening
 # An episode is won by the right action in each of its 8 steps, which random actions do once in 6,561 episodes.
 PLAYER = Player([0, 1, 2], lambda _observation, _rng: 0, 8)
 GAME = """
-import collections, dataclasses, itertools, time, types
+import collections, dataclasses, itertools, logging, time, types
 import numpy as np
 
 TOTAL = 0
@@ -102,6 +103,7 @@ def test_curriculum_is_found_by_replaying_a_win_that_no_policy_has_played(parts)
         ("per_level", "per_level[level] += won; level += per_level[level] > 5_000 and level < 2"),
         ("wins", "stage = stages[1]; stage.wins += won; level = stage.wins > 5_000"),
         ("wins", "progress = Progress(progress.wins + won); level = progress.wins > 5_000"),
+        ("tickets", "level = next(tickets) // 20_000"),
         ("history", "history.append(won); level |= len(history) > 2_000 and all(history[-2_000:])"),
         ("window", "window.append(won); level |= sum(window) > 1_900"),
     ],
@@ -122,6 +124,7 @@ def test_schedule_is_found_although_no_episode_can_be_repeated():
         pytest.param({"at_end": "wins += won; TOTAL += 8; history.append(time.time())"}, id="logs"),
         pytest.param({"at_end": "wins += won; rate = wins / 2 if wins % 100 == 0 else rate"}, id="periodic report"),
         pytest.param({"at_end": "np.empty(1_000)[wins] = won; wins = wins + 1 if wins != 999 else 0"}, id="ring"),
+        pytest.param({"at_end": "cache['id'], cache['age'] = next(tickets), np.timedelta64('NaT', 's')"}, id="ids"),
         pytest.param({"noise": "cache.setdefault(action, action / 10)"}, id="cache"),
         pytest.param({"before": "TOTAL += 1", "noise": "np.random.normal()"}, id="global generator"),
         pytest.param({"before": "TOTAL += 1", "generator": "self.private"}, id="own generator"),
@@ -135,3 +138,9 @@ def test_schedule_is_found_although_no_episode_can_be_repeated():
 )
 def test_environment_that_stays_the_same_passes(parts):
     check(**parts)
+
+
+def test_warnings_that_an_environment_logs_are_hidden_only_during_the_check(caplog):
+    check("logging.getLogger('game').warning('during')")
+    logging.getLogger("game").warning("after")
+    assert caplog.messages == ["after"]

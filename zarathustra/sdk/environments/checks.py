@@ -8,7 +8,15 @@ from typing import Any, Final
 
 from zarathustra.converters.modules.vec_envs import is_reloaded, list_unknown_wrappers
 from zarathustra.files.sb3 import is_sb3_model
-from zarathustra.sdk.environments import carry_over, independence, own_score, replay, training_environment, unseeded
+from zarathustra.sdk.environments import (
+    aging,
+    carry_over,
+    independence,
+    own_score,
+    replay,
+    training_environment,
+    unseeded,
+)
 from zarathustra.sdk.environments.episodes import Episodes
 from zarathustra.sdk.environments.evaluator import EnvironmentTest
 from zarathustra.sdk.environments.playing import Player
@@ -24,6 +32,7 @@ def validate_environment(test: EnvironmentTest, make: Callable[[], Any]) -> None
     unseeded.require_same_episodes_without_seed(player, published)
     carry_over.require_no_carry_over(player, published, test.file.source)
     replay.require_lasting_episodes(player, published)
+    aging.require_no_aging(player, published)
     independence.require_varied_episodes(player, published)
     independence.require_same_environment(player, partial(opening, make), published)
 

@@ -5,24 +5,27 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 from functools import partial
-from itertools import count, cycle, islice
+from itertools import cycle, islice
 from types import FunctionType, MethodType, ModuleType, SimpleNamespace
 from typing import Any, Final
 
 import numpy as np
 
+from zarathustra.sdk.environments.playing import take_within
 from zarathustra.sdk.environments.variables import LIBRARIES, NUMBERS
 
 MAX_OBJECTS: Final = 20_000
 MAX_MEMBERS: Final = 1_024  # a larger container is a table or a log, of which only the length is watched
 ADDED_ITEMS: Final = 3_000  # to a history, whose mean the environment may compute in every step
+ITERATOR_SECONDS: Final = 0.1  # of CPU time
+ITERATOR_CHUNK: Final = 1_000
 
 Path = tuple[Any, ...]  # the attributes, keys and indexes that lead from the environment to a value
 
 
 @dataclass(frozen=True)
 class Reading:
-    """A number with the object that holds it, or a list with its length, or an `itertools.count` with its position."""
+    """A number with the object that holds it, or a list with its length."""
 
     holder: Any
     value: float
@@ -38,7 +41,7 @@ class Counter:
 
     @property
     def name(self) -> str:
-        return next((key for key in reversed(self.path) if isinstance(key, str)), "")
+        return _find_name(self.path)
 
 
 def find_counters(env: Any, play_episode: Callable[[], object]) -> list[Counter]:
@@ -67,13 +70,29 @@ def skip_ahead(env: Any, counters: Sequence[Counter], size: int) -> None:
         if reading.is_length:
             recent = list(reading.holder)[-int(counter.change) :]
             reading.holder.extend(islice(cycle(recent), ADDED_ITEMS if counter.change > 0 else 0))
-        elif (value - reading.value) * counter.change <= 0:
-            continue  # a counter never runs backwards
-        elif isinstance(reading.holder, count):
-            deque(islice(reading.holder, int(abs(value - reading.value))), maxlen=0)  # consumes that many numbers
-        else:
+        elif (value - reading.value) * counter.change > 0:  # a counter never runs backwards
             with suppress(AttributeError, OverflowError, TypeError):  # a tuple, or an array of small integers
                 _write(reading.holder, counter.path[-1], value)
+
+
+def find_iterators(env: Any) -> list[tuple[str, Iterator[Any]]]:
+    """Return the generators and other iterators, whose position cannot be read, with their names. A file is none."""
+    return [
+        (_find_name(path), holder)
+        for path, holder, _ in islice(_walk(env), MAX_OBJECTS)
+        if isinstance(holder, Iterator) and type(holder).__module__ in ("builtins", "itertools")
+    ]
+
+
+def advance_iterator(iterator: Iterator[Any], size: int) -> None:
+    """Consume `size` items, or as many as time allows."""
+    with suppress(Exception):  # a generator may raise anything
+        for _ in take_within(ITERATOR_SECONDS, range(size // ITERATOR_CHUNK), 0):
+            deque(islice(iterator, ITERATOR_CHUNK), maxlen=0)
+
+
+def _find_name(path: Path) -> str:
+    return next((key for key in reversed(path) if isinstance(key, str)), "")
 
 
 def _read_numbers(env: Any) -> dict[Path, Reading]:
@@ -81,9 +100,6 @@ def _read_numbers(env: Any) -> dict[Path, Reading]:
     for path, holder, members in islice(_walk(env), MAX_OBJECTS):
         if isinstance(holder, list | deque):
             readings[path] = Reading(holder, len(holder), is_length=True)
-        elif isinstance(holder, count):
-            next_number = repr(holder).removeprefix("count(").removesuffix(")").partition(",")[0]
-            readings[path] = Reading(holder, float(next_number))
         for key, member in members.items():
             number = member.item() if isinstance(member, np.number) else member
             if isinstance(number, int | float):

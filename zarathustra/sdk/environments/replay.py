@@ -18,7 +18,7 @@ import numpy as np
 
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
-from zarathustra.sdk.environments.counters import Counter, find_counters, skip_ahead
+from zarathustra.sdk.environments.counters import advance_iterator, find_counters, find_iterators, skip_ahead
 from zarathustra.sdk.environments.differences import are_equal, compare_records, list_differences
 from zarathustra.sdk.environments.independence import KEEP_CURRICULUM_OUT, Source
 from zarathustra.sdk.environments.playing import (
@@ -119,27 +119,34 @@ class Replays:
 
     def require_harmless_counters(self) -> None:
         """Compare two environments that have played the same, of which one has skipped ahead."""
-        counters, skipped = self._replay_with_counters(skips=True)
-        if not counters:
+        names, skipped = self._replay_with_counters(skips=True)
+        if not names:
             return
         _, expected = self._replay_with_counters(skips=False)
         # An error shows only that a counter cannot get so far, as with an index into a buffer.
         found = dict(takewhile(lambda item: not item[1].error, skipped.items()))
         subjects = list_differences(expected, found)
         if subjects and are_equal(expected, self._replay_with_counters(skips=False)[1]):
-            names = ", ".join(sorted({f"`{counter.name}`" for counter in counters}))
-            raise _refuse(subjects[0], f"once its counters ({names}) are far ahead")
+            listed = ", ".join(f"`{name}`" for name in sorted(names))
+            raise _refuse(subjects[0], f"once its counters ({listed}) are far ahead")
 
-    def _replay_with_counters(self, *, skips: bool) -> tuple[list[Counter], Records]:
+    def _replay_with_counters(self, *, skips: bool) -> tuple[set[str], Records]:
+        """Return the names of the counters, and the episode's record at each of their sizes."""
         records = {}
         with self.source(0) as make, closing(make()) as env:
             counters = find_counters(env, partial(self._replay, env))
-            for size in COUNTER_SIZES if counters else ():
+            # If the episode varies by itself, an iterator may only supply its noise.
+            is_repeatable = not compare_records(self._replay(env), self._replay(env))
+            iterators = find_iterators(env) if is_repeatable else []
+            names = {counter.name for counter in counters} | {name for name, _ in iterators}
+            for size in COUNTER_SIZES if names else ():
                 if skips:
                     skip_ahead(env, counters, size)
+                    for _, iterator in iterators:
+                        advance_iterator(iterator, size)
                 self._replay(env)  # the environment may look at its counters only when an episode ends
                 records[size] = self._replay(env)
-        return counters, records
+        return names, records
 
     def _replay(self, env: Any) -> Record:
         actions = self.episode.actions or self.player.actions

@@ -4,8 +4,9 @@ import logging
 import sys
 import warnings
 from collections.abc import Callable, Collection, Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, redirect_stdout
 from dataclasses import dataclass
+from io import StringIO
 from typing import Any
 
 from zarathustra.formats.packages.names import NATIVE_SUFFIXES
@@ -19,7 +20,7 @@ from zarathustra.sdk.environments.playing import seed_globals
 def opening(make: Callable[[], Any], attempt: int) -> Iterator[Callable[[], Any]]:
     """Yield `make`. The attempt decides what generators without a seed draw, but the global ones always start alike."""
     key = attempt.to_bytes(16, "big")
-    with restoring_process(), _hiding_logged_warnings():
+    with restoring_process(), _hiding_output():
         warnings.simplefilter("ignore")  # they would be about our random actions, or about a repeated registration
         seed_process(key)
         seed_python_generators(key)
@@ -28,12 +29,13 @@ def opening(make: Callable[[], Any], attempt: int) -> Iterator[Callable[[], Any]
 
 
 @contextmanager
-def _hiding_logged_warnings() -> Iterator[None]:
-    """A package may log a warning when it is imported, which the checks do hundreds of times."""
+def _hiding_output() -> Iterator[None]:
+    """Hide prints and logged warnings. The checks import a package hundreds of times, and falsify its counters."""
     previous = logging.root.manager.disable
     logging.disable(max(previous, logging.WARNING))
     try:
-        yield
+        with redirect_stdout(StringIO()):
+            yield
     finally:
         logging.disable(previous)
 

@@ -3,7 +3,7 @@ from importlib import import_module
 import pytest
 
 from tools import models
-from zarathustra.sdk.environments import independence, own_score, replay
+from zarathustra.sdk.environments import aging, independence, own_score, replay
 
 
 @pytest.fixture(scope="module")
@@ -15,7 +15,7 @@ def kit():
     with pytest.MonkeyPatch.context() as patch:
         patch.syspath_prepend(models.install_packages())
         # Few episodes, whose number does not depend on the clock.
-        for module, episodes in ((independence, 16), (own_score, 12), (replay, 16)):
+        for module, episodes in ((independence, 16), (own_score, 12), (replay, 16), (aging, 16)):
             patch.setattr(module, "SECONDS", float("inf"))
             patch.setattr(module, "MAX_EPISODES", episodes)
         yield import_module("tests.kit.environments")

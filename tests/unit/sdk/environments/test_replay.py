@@ -6,14 +6,14 @@ from contextlib import contextmanager
 import pytest
 
 from zarathustra import Invalid
-from zarathustra.sdk.environments import replay
+from zarathustra.sdk.environments import aging, counters, replay
 from zarathustra.sdk.environments.playing import Player
 from zarathustra.sdk.environments.sources import opening
 
 # An episode is won by the right action in each of its 8 steps, which random actions do once in 6,561 episodes.
 PLAYER = Player([0, 1, 2], lambda _observation, _rng: 0, 8)
 GAME = """
-import collections, dataclasses, itertools, logging, time, types
+import collections, dataclasses, logging, time, types
 import numpy as np
 
 TOTAL = 0
@@ -26,7 +26,8 @@ def make():
     wins, left, rate, level, last = 0, 100_000, 0.0, 0, 0
     box, history, window = [0], [], collections.deque(maxlen=2_000)
     stages, per_level = [types.SimpleNamespace(wins=0) for _ in range(2)], np.zeros(3, int)
-    progress, tickets, cache, unseeded = Progress(), itertools.count(), {{}}, np.random.default_rng()
+    progress, tickets, cache, unseeded = Progress(), iter(range(400_000)), {{}}, np.random.default_rng()
+    schedule, draws = (number // 2_000 for number in range(9_000)), (unseeded.normal() for _ in range(9_000))
 
     class Game:
         def reset(self, seed=None):
@@ -60,9 +61,20 @@ COUNT_TO_50 = "wins += won; level = wins >= 50"
 def _count_episodes_instead_of_seconds(monkeypatch):
     monkeypatch.setattr(replay, "SECONDS", 3_600)
     monkeypatch.setattr(replay, "MAX_EPISODES", 256)
+    monkeypatch.setattr(counters, "ITERATOR_SECONDS", 3_600)
+    monkeypatch.setattr(aging, "SECONDS", 3_600)
+    monkeypatch.setattr(aging, "MAX_EPISODES", 1_000)
 
 
-def check(at_end="pass", *, before="", on_seed="", generator="self.np_random", noise="0"):
+def check(
+    at_end="pass",
+    require=replay.require_lasting_episodes,
+    *,
+    before="",
+    on_seed="",
+    generator="self.np_random",
+    noise="0",
+):
     source = GAME.format(at_end=at_end, before=before, on_seed=on_seed, generator=generator, noise=noise)
 
     @contextmanager
@@ -72,7 +84,7 @@ def check(at_end="pass", *, before="", on_seed="", generator="self.np_random", n
             exec(source, names)  # noqa: S102
             yield make
 
-    replay.require_lasting_episodes(PLAYER, open_game)
+    require(PLAYER, open_game)
 
 
 @pytest.mark.parametrize(
@@ -104,6 +116,7 @@ def test_curriculum_is_found_by_replaying_a_win_that_no_policy_has_played(parts)
         ("wins", "stage = stages[1]; stage.wins += won; level = stage.wins > 5_000"),
         ("wins", "progress = Progress(progress.wins + won); level = progress.wins > 5_000"),
         ("tickets", "level = next(tickets) // 20_000"),
+        ("schedule", "level = next(schedule)"),
         ("history", "history.append(won); level |= len(history) > 2_000 and all(history[-2_000:])"),
         ("window", "window.append(won); level |= sum(window) > 1_900"),
     ],
@@ -128,6 +141,7 @@ def test_schedule_is_found_although_no_episode_can_be_repeated():
         pytest.param({"noise": "cache.setdefault(action, action / 10)"}, id="cache"),
         pytest.param({"before": "TOTAL += 1", "noise": "np.random.normal()"}, id="global generator"),
         pytest.param({"before": "TOTAL += 1", "generator": "self.private"}, id="own generator"),
+        pytest.param({"noise": "next(draws, 0)"}, id="noise from a generator"),
         pytest.param({"noise": "unseeded.normal()"}, id="unseeded generator"),
         *(pytest.param({"noise": f"(unseeded.random() < {p})"}, id=f"unseeded slip {p}") for p in (0.001, 0.02, 0.1)),
         *(pytest.param({"noise": f"(self.private.random() < {p})"}, id=f"seeded slip {p}") for p in (0.001, 0.1)),
@@ -136,11 +150,19 @@ def test_schedule_is_found_although_no_episode_can_be_repeated():
         pytest.param({"before": "assert False"}, id="every episode fails"),
     ],
 )
-def test_environment_that_stays_the_same_passes(parts):
-    check(**parts)
+@pytest.mark.parametrize("require", [replay.require_lasting_episodes, aging.require_no_aging])
+def test_environment_that_stays_the_same_passes(parts, require):
+    check(require=require, **parts)
 
 
-def test_warnings_that_an_environment_logs_are_hidden_only_during_the_check(caplog):
-    check("logging.getLogger('game').warning('during')")
+@pytest.mark.parametrize("noise", ["0", "unseeded.normal() / 10"])
+def test_change_after_many_different_episodes_is_refused(noise):
+    with pytest.raises(Invalid, match="when it is new than when it is reused"):
+        check("cache[tuple(self.code)] = won; level = len(cache) > 800", aging.require_no_aging, noise=noise)
+
+
+def test_output_of_an_environment_is_hidden_only_during_the_check(caplog, capsys):
+    check("logging.getLogger('game').warning('during'); print('during')")
     logging.getLogger("game").warning("after")
     assert caplog.messages == ["after"]
+    assert "during" not in capsys.readouterr().out

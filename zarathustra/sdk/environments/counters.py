@@ -76,7 +76,7 @@ def skip_ahead(env: Any, counters: Sequence[Counter], size: int) -> None:
 
 
 def find_iterators(env: Any) -> list[tuple[str, Iterator[Any]]]:
-    """Return the generators and other iterators, whose position cannot be read, with their names. A file is none."""
+    """Return the generators and other iterators with their names, but no open files. Their position cannot be read."""
     return [
         (_find_name(path), holder)
         for path, holder, _ in islice(_walk(env), MAX_OBJECTS)

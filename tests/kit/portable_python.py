@@ -29,7 +29,7 @@ def import_as_emulated(name, scope=None, *arguments, load=__import__, **options)
 
 STAND_INS = {"sys": EmulatedSys(), "msvcrt": types.SimpleNamespace(LK_LOCK=fcntl.LOCK_EX, locking=fcntl.lockf)}
 __builtins__.__import__ = import_as_emulated
-sys.modules.update(dict.fromkeys("aiokafka coincurve ipfshttpclient py_arkworks_bls12381 pyblst sha3".split()))
+sys.modules.update(dict.fromkeys("aiokafka ipfshttpclient py_arkworks_bls12381 pyblst sha3".split()))
 if "torch" not in MISSING:
     import torch, torch._dynamo  # this build needs Linux
 del os.fdatasync, os.sched_getaffinity

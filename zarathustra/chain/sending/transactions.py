@@ -539,7 +539,6 @@ def add_gas_margin(estimate: int) -> int:
 
 def _load_account(secret_key: bytes) -> Signer:
     with preserve_recursion_limit():
-        from eth_account import Account
+        from zarathustra.chain.sending.key_signer import KeySigner
 
-    account: Signer = Account.from_key(secret_key)
-    return account
+    return KeySigner(secret_key)

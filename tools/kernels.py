@@ -26,7 +26,7 @@ TARGETS = {
     "neon": ("-target", "aarch64-linux-gnu", "-mcpu=generic"),
 }
 # Scores depend on every rounding, so the compiler must not fuse or reorder operations: never add -ffast-math.
-LANGUAGE = ("-std=gnu17", "-ffp-contract=off", "-fno-math-errno", "-ffreestanding")
+LANGUAGE = ("-std=gnu23", "-ffp-contract=off", "-fno-math-errno", "-ffreestanding")
 WARNINGS = ("-Wall", "-Wextra", "-Wshadow", "-Wdouble-promotion", "-Wvla", "-Werror", "-Wno-psabi")
 CODE = ("-O2", "-g0", "-fPIC", "-fno-stack-protector")
 # A call into libc is a link error (-z defs), so the libraries load on any Linux distribution. A call between kernels

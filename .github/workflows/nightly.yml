@@ -26,7 +26,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-python@v6
         with:
-          python-version: "3.11"
+          python-version-file: .python-version
       - uses: actions/cache@v5
         with:
           path: .cache/real-parts/geth
@@ -65,7 +65,7 @@ jobs:
           fetch-depth: 0 # the upgrade test builds the previous release
       - uses: actions/setup-python@v6
         with:
-          python-version: "3.11"
+          python-version-file: .python-version
       - name: Let `make nightly` install the real parts of its tests, from Go, Debian and conda-forge
         uses: mamba-org/setup-micromamba@v3
       - name: Start a local cluster for the chart's tests

@@ -28,7 +28,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-python@v6
         with:
-          python-version: "3.11"
+          python-version-file: .python-version
       - name: Compare tag, version and changelog; write the notes
         shell: python
         run: |
@@ -83,7 +83,7 @@ jobs:
       - name: Version, and the base image by digest
         id: base
         run: |
-          image=docker.io/library/python:3.11-slim-bookworm
+          image=docker.io/library/python:3.14-slim-bookworm
           digest=$(docker buildx imagetools inspect "$image" --format '{{.Manifest.Digest}}')
           {
             echo "image=$image@$digest"

@@ -1,6 +1,6 @@
 name: test
 
-# The gate, and its linters, unit and golden tests on the newest supported Python. Both install what they need.
+# The gate, which installs what it needs.
 # The release maintainer pins each action to a full commit hash before the repository becomes public.
 on:
   push:
@@ -24,7 +24,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-python@v6
         with:
-          python-version: "3.11"
+          python-version-file: .python-version
       - uses: actions/cache@v5
         with:
           path: .cache/real-parts/geth
@@ -36,16 +36,3 @@ jobs:
           name: pages
           path: /tmp/pytest-of-*/pytest-*/**/*.png
           if-no-files-found: ignore
-
-  newest-python:
-    runs-on: ubuntu-24.04
-    timeout-minutes: 30
-    steps:
-      - uses: actions/checkout@v5
-        with:
-          persist-credentials: false
-      - uses: actions/setup-python@v6
-        with:
-          python-version: "3.14"
-      - run: make test
-      - run: make test-rest ARGS="--only lint --only unit-evaluation --only unit-torch --only golden-torch"

@@ -4,7 +4,7 @@
 #   docker build -f deploy/docker/Dockerfile --target runtime -t zarathustra:0.12.0.dev0 .
 #
 # A release pins the base by digest: --build-arg BASE=docker.io/library/python@sha256:…
-ARG BASE=docker.io/library/python:3.11-slim-bookworm
+ARG BASE=docker.io/library/python:3.14-slim-bookworm
 
 # The chain of a private network. The program is statically linked.
 FROM docker.io/ethereum/client-go:v1.17.11 AS geth
@@ -23,7 +23,7 @@ ARG PIP_EXTRA_INDEX_URL=
 COPY ${TORCH_LOCK} /locks/torch.txt
 # Scoring never loads triton and the parts of cuDNN: 2 GB.
 RUN /opt/venv/bin/pip install --quiet --require-hashes --no-deps -r /locks/torch.txt && \
-    cd /opt/venv/lib/python3.11/site-packages && rm -rf triton nvidia/cudnn/lib/libcudnn_*
+    cd /opt/venv/lib/python3.14/site-packages && rm -rf triton nvidia/cudnn/lib/libcudnn_*
 
 # The compiler of the float32 kernels stays in this stage.
 FROM ${BASE} AS kernels
@@ -74,12 +74,12 @@ ENTRYPOINT ["python", "-m"]
 
 FROM common AS evaluator
 COPY --from=torch /opt/venv /opt/venv
-COPY --from=own /own /opt/venv/lib/python3.11/site-packages
+COPY --from=own /own /opt/venv/lib/python3.14/site-packages
 CMD ["services.evaluator"]
 
 FROM common AS runtime
 COPY --from=geth /usr/local/bin/geth /usr/local/bin/geth
 COPY --from=packages /opt/venv /opt/venv
-COPY --from=own /own /opt/venv/lib/python3.11/site-packages
-COPY --from=manual /source/services/portal/manual.zip /opt/venv/lib/python3.11/site-packages/services/portal/
+COPY --from=own /own /opt/venv/lib/python3.14/site-packages
+COPY --from=manual /source/services/portal/manual.zip /opt/venv/lib/python3.14/site-packages/services/portal/
 CMD ["zarathustra.cli", "--help"]

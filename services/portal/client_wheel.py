@@ -1,7 +1,7 @@
 """The client wheel: the Python package for entrants, which the portal packs from the code that it runs.
 
 It therefore matches the network's release, whether the portal runs from an image, a pip install or a checkout. Unlike a
-release's wheel, it has no services, and omits the dependencies in `[tool.zarathustra.client]` of `pyproject.toml`.
+release's wheel, it has no services, and it takes fewer dependencies and an older Python from `pyproject.toml`.
 """
 
 import asyncio
@@ -84,7 +84,7 @@ def _list_checkout(root: Path, config: Mapping[str, Any]) -> Iterator[tuple[str,
         yield moved.get(source, "") + name.removeprefix(source), root / name
 
 
-def _write_metadata(project: Mapping[str, Any], client: Mapping[str, list[str]]) -> bytes:
+def _write_metadata(project: Mapping[str, Any], client: Mapping[str, Any]) -> bytes:
     needed = [one for one in project["dependencies"] if re.split(r"[^\w.-]", one)[0] not in client["omit"]]
     lines = [
         "Metadata-Version: 2.1",
@@ -92,12 +92,12 @@ def _write_metadata(project: Mapping[str, Any], client: Mapping[str, list[str]])
         f"Version: {VERSION}",
         f"Summary: {project['description']}",
         f"License: {project['license']}",
-        f"Requires-Python: {project['requires-python']}",
+        f"Requires-Python: {client['requires-python']}",
         *(f"Requires-Dist: {one}" for one in needed),
     ]
     for extra in client["extras"]:
         lines.append(f"Provides-Extra: {extra}")
-        lines += [f"Requires-Dist: {one}; extra == '{extra}'" for one in _list_requirements(project, extra)]
+        lines += [f"Requires-Dist: {_limit_to_extra(one, extra)}" for one in _list_requirements(project, extra)]
     return "".join(f"{line}\n" for line in lines).encode()
 
 
@@ -109,6 +109,11 @@ def _list_requirements(project: Mapping[str, Any], extra: str) -> Iterator[str]:
                 yield from _list_requirements(project, other)
         else:
             yield requirement
+
+
+def _limit_to_extra(requirement: str, extra: str) -> str:
+    versions, _, marker = requirement.partition("; ")
+    return f"{versions}; ({marker}) and extra == '{extra}'" if marker else f"{versions}; extra == '{extra}'"
 
 
 def _write_record(files: Mapping[str, bytes]) -> bytes:

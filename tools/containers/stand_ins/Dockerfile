@@ -1,5 +1,5 @@
 # Stand-ins for third-party images, for a node without a registry. docker.py adds the programs to the build context.
-ARG BASE=docker.io/library/python:3.11-slim-bookworm
+ARG BASE=docker.io/library/python:3.14-slim-bookworm
 
 FROM ${BASE} AS pause
 CMD ["sleep", "infinity"]

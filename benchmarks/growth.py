@@ -291,7 +291,7 @@ def measure(name: str, count: int) -> None:
     configure_logging("benchmark", level="ERROR")
     watch = Watch()
     with _noted_memory(watch):
-        asyncio.run(WORK[name](count, watch))  # type: ignore[arg-type]
+        asyncio.run(WORK[name](count, watch))
     print(json.dumps([watch.milliseconds, watch.mebibytes]))
 
 

@@ -51,7 +51,7 @@ class Clocks(NamedTuple):
     cpu: float
 
     @classmethod
-    def read(cls) -> "Clocks":
+    def read(cls) -> Clocks:
         return cls(time.perf_counter(), time.process_time())
 
     def measure(self) -> tuple[float, float]:

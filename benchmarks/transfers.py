@@ -18,7 +18,7 @@ from functools import partial
 from hashlib import sha256
 from pathlib import Path
 from tempfile import TemporaryDirectory
-from typing import Final, TypeVar
+from typing import Final
 
 import click
 
@@ -47,8 +47,6 @@ from zarathustra.store.writer import Writer
 from zarathustra.system.http_client import HttpClient, Timeouts
 from zarathustra.telemetry.log import configure_logging
 from zarathustra.telemetry.progress import watch_transfers
-
-T = TypeVar("T")
 
 PROJECT: Final = ProjectId(1)
 ROUNDS: Final = 3
@@ -143,7 +141,7 @@ async def use_plain_http(world: World) -> None:
             raise SystemExit("nginx has not stored the file: it needs its WebDAV module")
 
 
-async def measure(name: str, work: Awaitable[T]) -> T:
+async def measure[T](name: str, work: Awaitable[T]) -> T:
     started = time.perf_counter()
     result = await work
     TIMES[name].append(time.perf_counter() - started)

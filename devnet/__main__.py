@@ -84,7 +84,7 @@ def run_network(arguments: argparse.Namespace, console: Console) -> int:
     except (ChainError, KafkaSetupError, ProcessError) as error:
         say(str(error))
         return 2
-    except (KeyboardInterrupt, asyncio.CancelledError):
+    except KeyboardInterrupt, asyncio.CancelledError:
         console.print("stopped; no process is left")
         return 130
 

@@ -5,7 +5,7 @@ from collections.abc import AsyncIterator, Mapping, Sequence
 from contextlib import asynccontextmanager
 from dataclasses import replace
 from types import MappingProxyType
-from typing import Any, TypeVar
+from typing import Any
 
 from devnet.keys import AdministratorKey, OperatorKeys, derive_key
 from devnet.parts.chain import ChainControl
@@ -52,8 +52,6 @@ RELEASE_SECONDS = 3_600  # the minimum time in which an owner can release a test
 ATTEMPT_BLOCKS, ATTEMPTS = 50, 48
 HURRY_SECONDS = 0.05  # the block interval during setup
 TOKEN_HOLDER = derive_key("token holder")  # has the development token's supply
-
-T = TypeVar("T")
 
 
 @asynccontextmanager
@@ -166,7 +164,7 @@ async def register_operators(
         await seal_operator_set(client)
 
 
-def assign_to_sites(operators: Sequence[T], site_count: int) -> list[Sequence[T]]:
+def assign_to_sites[T](operators: Sequence[T], site_count: int) -> list[Sequence[T]]:
     """Give each site one operator, and the last site all that remain."""
     if not 1 <= site_count <= len(operators):
         raise ValueError(f"a network of {len(operators)} operators has 1 to {len(operators)} sites")

@@ -15,7 +15,7 @@ from contextlib import AsyncExitStack
 from dataclasses import dataclass, replace
 from functools import partial
 from pathlib import Path
-from typing import Final, TypeVar
+from typing import Final
 
 from devnet.bootstrap import (
     FAUCET,
@@ -51,8 +51,6 @@ from zarathustra.sdk.administration.private_network import PRESET
 from zarathustra.sdk.network.config import NetworkFile, load_network_file, save_network
 from zarathustra.system.manual import link_pages
 from zarathustra.telemetry.log import configure_logging, get_logger
-
-T = TypeVar("T")
 
 START_SECONDS: Final = 300.0  # the time limit for the chain and Kafka to start, including image pulls
 POLL_SECONDS: Final = 1.0
@@ -266,7 +264,7 @@ async def publish(cluster: Cluster, parts: Parts, directory: Path) -> None:
     await cluster.write("ConfigMap", "deployment", {file: directory / file for file in (DEPLOYMENT, NETWORK)})
 
 
-async def wait_until_answered(ask: Callable[[], Awaitable[T]]) -> T:
+async def wait_until_answered[T](ask: Callable[[], Awaitable[T]]) -> T:
     """Wait for a service to come up, by calling `ask` until it no longer raises Retry or OSError."""
     logged = ""
     while True:

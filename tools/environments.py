@@ -8,13 +8,15 @@ from typing import Final
 from tools.contracts.solidity import BIN
 from tools.paths import ROOT
 
-OLDEST_PYTHON: Final = "3.11"
+# A version without a wheel for the chosen Python is skipped. Only these two packages have no wheel at all.
+WHEELS_ONLY: Final = ("--only-binary=:all:", "--no-binary=varint", "--no-binary=python-baseconv")
 
 
-def resolve_lowest(extras: Iterable[str]) -> list[str]:
+def resolve_lowest(python: str, extras: Iterable[str]) -> list[str]:
     """Pin the lowest version of each dependency that `pyproject.toml` declares, and the newest of their own."""
-    options = ("--resolution=lowest-direct", f"--python-version={OLDEST_PYTHON}", "--no-annotate", "--no-header")
-    return _run_uv("pip", "compile", "pyproject.toml", *options, *(f"--extra={extra}" for extra in extras)).split()
+    options = ("--resolution=lowest-direct", f"--python-version={python}", "--no-annotate", "--no-header")
+    chosen = (f"--extra={extra}" for extra in extras)
+    return _run_uv("pip", "compile", "pyproject.toml", *options, *WHEELS_ONLY, *chosen).split()
 
 
 def create_environment(folder: Path, python: Path, requirements: Iterable[str]) -> Path:

@@ -1,16 +1,17 @@
 """Runs tests with the lowest declared version of every dependency: `python -m tools.lowest [PYTEST ARGUMENTS]`.
 
-The services need newer versions of a few packages than the client does. `test_installed_client.py` covers those.
+The services need a newer Python and newer packages than the client does. `test_installed_client.py` covers those.
 """
 
+import platform
 import subprocess
 import sys
 from collections.abc import Sequence
+from pathlib import Path
 from typing import Final
 
-from tools.environments import OLDEST_PYTHON, create_environment, resolve_lowest
+from tools.environments import create_environment, resolve_lowest
 from tools.paths import ROOT
-from tools.real_parts import install_python
 
 FOLDER: Final = ROOT / ".cache" / "lowest"
 EXTRAS: Final = ("devnet", "keyring", "solvers", "torch", "tracing")  # they include all others
@@ -26,8 +27,8 @@ TESTS: Final = (
 
 
 def main(arguments: Sequence[str]) -> int:
-    requirements = (*resolve_lowest(EXTRAS), *TEST_LIBRARIES, f"--editable={ROOT}")
-    python = create_environment(FOLDER, install_python(OLDEST_PYTHON), requirements)
+    requirements = (*resolve_lowest(platform.python_version(), EXTRAS), *TEST_LIBRARIES, f"--editable={ROOT}")
+    python = create_environment(FOLDER, Path(sys.executable), requirements)
     return subprocess.call([python, "-m", "pytest", "-q", *(arguments or TESTS)], cwd=ROOT)
 
 

@@ -37,6 +37,8 @@ def find_problems(root: Path, needs: Needs) -> Iterator[str]:
     if needs.creates_venv and not (_has_module("venv") and _has_module("ensurepip")):
         packages = f"python3-venv, or python3.{sys.version_info[1]}-venv,"
         yield f"this Python cannot create a virtual environment. Install {packages} on Debian or Ubuntu"
+    if not needs.creates_venv and not (root / f".venv/lib/python3.{sys.version_info[1]}").exists():
+        yield ".venv belongs to another version of Python. Delete the folders .venv and .cache"
     if (free := shutil.disk_usage(root).free / GB) < needs.disk_gb:
         yield f"{root} has {free:.1f} GB of free disk space, but needs {needs.disk_gb:g} GB. Free some, or move it"
     if (memory := _read_memory_bytes() / GB) < MIN_MEMORY_GB:

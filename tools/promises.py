@@ -40,7 +40,7 @@ class Promises:
     offers: frozenset[str]
     needs: frozenset[str]
 
-    def find_broken(self, now: "Promises") -> list[str]:
+    def find_broken(self, now: Promises) -> list[str]:
         """List what the interface `now` no longer offers, and the arguments that it newly requires."""
         added = [need for need in now.needs - self.needs if need.partition(NEEDS)[0] in self.offers]
         return sorted([*(self.offers - now.offers), *(need for need in added if not self.tells(need))])
@@ -104,7 +104,7 @@ def _describe(place: str, value: Any) -> Iterator[str]:
 def _describe_call(place: str, function: Any) -> Iterator[str]:
     try:
         parameters = inspect.signature(function).parameters.values()
-    except (TypeError, ValueError):
+    except TypeError, ValueError:
         return
     for number, one in enumerate(parameters):
         if one.kind in (one.VAR_POSITIONAL, one.VAR_KEYWORD):

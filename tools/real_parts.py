@@ -90,7 +90,7 @@ def read_geth_version() -> str:
 def _is_pinned_geth(program: Path) -> bool:
     try:
         printed = subprocess.check_output([program, "version"], text=True)
-    except (OSError, subprocess.CalledProcessError):
+    except OSError, subprocess.CalledProcessError:
         return False
     return re.findall(r"^Version: ([\d.]+)", printed, re.MULTILINE) == [read_geth_version()]
 

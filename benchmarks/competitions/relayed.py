@@ -17,7 +17,7 @@ from dataclasses import replace
 from functools import cache, partial
 from pathlib import Path
 from tempfile import TemporaryDirectory
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 from unittest.mock import patch
 
 import aiohttp
@@ -62,9 +62,6 @@ from zarathustra.store.unixfs import compute_cid
 from zarathustra.store.writer import Writer
 from zarathustra.system.http_client import HttpClient
 from zarathustra.telemetry.log import configure_logging
-
-T = TypeVar("T")
-R = TypeVar("R")
 
 ENTRANTS: Final = 1_000
 CONCURRENT: Final = 4
@@ -274,7 +271,7 @@ def read_peak_kib(process: psutil.Process) -> int:
     return int(Path(f"/proc/{process.pid}/status").read_text().partition("VmHWM:")[2].split()[0])
 
 
-async def run_all(work: Callable[[T], Awaitable[R]], items: Iterable[T]) -> list[R]:
+async def run_all[T, R](work: Callable[[T], Awaitable[R]], items: Iterable[T]) -> list[R]:
     slots = asyncio.Semaphore(CONCURRENT)
 
     async def run_one(item: T) -> R:

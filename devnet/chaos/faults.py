@@ -141,7 +141,7 @@ class _FaultInjector:
             try:
                 async with session.get(urls[name + REPLICA]) as response:
                     roles = (await response.json())["roles"]
-            except (aiohttp.ClientError, TimeoutError):
+            except aiohttp.ClientError, TimeoutError:
                 return name
         return name + REPLICA if roles.get(role) == "active" else name
 

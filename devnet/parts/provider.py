@@ -52,7 +52,7 @@ def compute_credits(calls: Mapping[str, int]) -> int:
 
 
 @asynccontextmanager
-async def serve_provider(node_url: str, limits: Limits | None = None) -> AsyncIterator["Provider"]:
+async def serve_provider(node_url: str, limits: Limits | None = None) -> AsyncIterator[Provider]:
     """Run a provider on loopback, in front of the node at `node_url`."""
     async with aiohttp.ClientSession() as session:
         provider = Provider(session, node_url, limits or Limits())

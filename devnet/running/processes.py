@@ -61,7 +61,7 @@ class Supervisor:
         self._keepers: dict[str, asyncio.Task[None]] = {}
         self._is_stopping = False
 
-    async def __aenter__(self) -> "Supervisor":
+    async def __aenter__(self) -> Supervisor:
         self._log_dir.mkdir(parents=True, exist_ok=True)
         return self
 
@@ -132,5 +132,5 @@ async def _is_ready(session: aiohttp.ClientSession, url: str) -> bool:
     try:
         async with session.get(url) as response:
             return response.status == 200
-    except (aiohttp.ClientError, TimeoutError, OSError):
+    except aiohttp.ClientError, TimeoutError, OSError:
         return False

@@ -58,7 +58,7 @@ class RpcHandler:
                 return await self._forward(request)
         except Invalid as error:
             return _build_error(find_status(error), error.message)
-        except (Retry, TimeoutError, ConnectionError):
+        except Retry, TimeoutError, ConnectionError:
             return _build_error(HTTPStatus.SERVICE_UNAVAILABLE, "the node is busy or restarting")
 
     async def _forward(self, request: web.Request) -> web.Response:

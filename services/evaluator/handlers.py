@@ -2,7 +2,7 @@
 
 import asyncio
 from collections.abc import Awaitable, Callable, Coroutine, Sequence
-from typing import Any, TypeVar
+from typing import Any
 
 from aiohttp import web
 
@@ -22,7 +22,6 @@ from zarathustra.wire.evaluator import (
     Priority,
 )
 
-T = TypeVar("T")
 Handler = Callable[[web.Request], Awaitable[web.Response]]
 
 RETRY_AFTER_SECONDS = 2
@@ -85,7 +84,7 @@ async def respond(request: web.Request, work: Coroutine[Any, Any, web.Response])
         return web.Response(status=find_status(error), text=error.reason.code, headers={"X-Reason": error.reason.code})
 
 
-async def run_while(is_connected: Callable[[], bool], work: Coroutine[Any, Any, T]) -> T:
+async def run_while[T](is_connected: Callable[[], bool], work: Coroutine[Any, Any, T]) -> T:
     """Await `work`, but cancel it and raise Retry(EVALUATOR_UNREACHABLE) once `is_connected` returns false."""
     task = asyncio.create_task(work)
     try:

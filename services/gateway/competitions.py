@@ -87,7 +87,7 @@ class Competitions:
         try:
             cid, salt = Cid(query["cid"]), bytes.fromhex(query["salt"].removeprefix("0x"))
             model = canonical_cid(cid)
-        except (KeyError, ValueError, Invalid):
+        except KeyError, ValueError, Invalid:
             return None
         if len(salt) != 32:
             return None

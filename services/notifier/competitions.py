@@ -23,7 +23,9 @@ CREATE TABLE IF NOT EXISTS wakeups (project_id INTEGER PRIMARY KEY, due_ms INTEG
 ENDINGS: Final = (events.ProjectClosed, events.ProjectSuspended, events.ProjectCancelled)
 # The market's events that are stored if their project is a competition.
 OF_MARKET: Final = (*ENDINGS, events.SubmissionReopened, events.SubmissionExtended, events.SubmissionSettled)
-STORED: Final = {kind.__name__: kind for kind in (*get_args(events.HoldoutFact), *OF_MARKET, events.ProjectCreated)}
+STORED: Final[dict[str, type[events.Fact]]] = {
+    kind.__name__: kind for kind in (*get_args(events.HoldoutFact), *OF_MARKET, events.ProjectCreated)
+}
 # These cost only gas, and only the first registration changes a reminder that is planned before the release.
 OF_ENTRIES: Final = (events.ModelRegistered, events.EntrantJoined, events.EntriesChosen, events.PayeeSet)
 

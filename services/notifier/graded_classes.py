@@ -39,7 +39,7 @@ class GradedClasses:
         try:
             async with asyncio.timeout(TIMEOUT_S):
                 self._rules[cid] = parse_metadata(await self._artefacts.fetch(cid, max_bytes=MAX_BYTES)).host_grades
-        except (Invalid, Retry, TimeoutError):
+        except Invalid, Retry, TimeoutError:
             self._retry_at[cid] = self._now_ms() + RETRY_MS
 
     def _find_cid(self, project_id: ProjectId | None) -> str:

@@ -34,5 +34,5 @@ class ProjectMetrics:
         try:
             async with asyncio.timeout(TIMEOUT_S):
                 self._known[cid] = describe_evaluator(await self._artefacts.fetch(cid, max_bytes=MAX_EVALUATOR_BYTES))
-        except (Invalid, Retry, TimeoutError):
+        except Invalid, Retry, TimeoutError:
             self._retry_at[cid] = self._now_ms() + RETRY_MS

@@ -21,7 +21,7 @@ Instead of `url` and `secret`, `url_file` and `secret_file` give paths relative 
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, replace
 from pathlib import Path
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 from zarathustra.chain.deployments.addresses import parse_address
 from zarathustra.core.config_files import decode_text, parse_toml
@@ -31,8 +31,6 @@ from zarathustra.core.rewards import RewardSchedule
 from zarathustra.core.types import Address, ProjectId
 from zarathustra.runtime.settings import Secret
 from zarathustra.system.manual import link_pages
-
-T = TypeVar("T")
 
 MINUTE_MS: Final = 60_000
 DAY_MINUTES: Final = 24 * 60
@@ -182,7 +180,7 @@ def _parse_rule(name: str, table: dict[str, Any], default: frozenset[str]) -> Ru
     return rule
 
 
-def _parse_set(parse: Callable[[Any], T]) -> Callable[[Any], frozenset[T]]:
+def _parse_set[T](parse: Callable[[Any], T]) -> Callable[[Any], frozenset[T]]:
     def parse_all(value: Any) -> frozenset[T]:
         if not isinstance(value, list) or not value:
             raise ValueError

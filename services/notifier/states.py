@@ -2,7 +2,6 @@
 
 from collections.abc import Sequence
 from dataclasses import replace
-from typing import TypeVar
 
 from services.notifier.competitions import ENDINGS, TimedFact
 from zarathustra.core import events
@@ -18,8 +17,6 @@ from zarathustra.core.competition import (
 from zarathustra.core.competition.duties import CompetitionState
 from zarathustra.core.competition.rulesets import get_ruleset
 from zarathustra.core.types import Wei
-
-F = TypeVar("F")
 
 History = Sequence[TimedFact]
 """A competition's events, oldest first. Those of one block are in no particular order."""
@@ -80,7 +77,7 @@ def find_turn_start(history: History, claims_until: int) -> int:
     )
 
 
-def filter_events(history: History, kind: type[F]) -> list[tuple[F, int]]:
+def filter_events[F](history: History, kind: type[F]) -> list[tuple[F, int]]:
     return [(fact, time_s) for fact, time_s in history if isinstance(fact, kind)]
 
 

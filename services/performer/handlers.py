@@ -415,7 +415,7 @@ def _get_cancel() -> Callable[[], object]:
     return current.cancel if current is not None else lambda: None
 
 
-def _is_done_or_raise(task: "asyncio.Task[None]") -> bool:
+def _is_done_or_raise(task: asyncio.Task[None]) -> bool:
     """Return whether an asyncio task is done. Re-raises its exception, so that a bug stops the service."""
     if task.done() and not task.cancelled():
         task.result()

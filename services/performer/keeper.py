@@ -462,7 +462,7 @@ class Keeper:
             async with asyncio.timeout(FILES_SECONDS):
                 for cid in dict.fromkeys((given.architecture_cid, given.evaluator_cid, given.champion_cid)):
                     await self._ports.artefacts.prepare(cid, max_bytes=MAX_ARTEFACT_BYTES)
-        except (Retry, TimeoutError):
+        except Retry, TimeoutError:
             return False
         except Invalid:
             return True  # operators can certify that the file is invalid, and then the owner pays

@@ -146,7 +146,7 @@ class WinnerKeys:
         return key if key is not None and hash_key(key) == win.key_hash else None
 
 
-def _has_failed(loading: "asyncio.Task[bytes | None]") -> bool:
+def _has_failed(loading: asyncio.Task[bytes | None]) -> bool:
     return loading.done() and isinstance(loading.exception(), Retry | Invalid)
 
 

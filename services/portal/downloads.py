@@ -203,7 +203,7 @@ class Downloads:
             try:
                 async for piece in pieces:
                     await response.write(piece)
-            except (ConnectionError, Invalid, Retry):
+            except ConnectionError, Invalid, Retry:
                 response.force_close()  # the headers are sent, so only the short body can signal the error
         return response
 

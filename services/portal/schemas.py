@@ -6,7 +6,7 @@ Amounts are decimal strings, because they exceed JavaScript's safe integers. Byt
 from dataclasses import dataclass, field
 from datetime import date, datetime
 from enum import StrEnum
-from typing import Annotated, Any, Generic, TypeVar
+from typing import Annotated, Any
 
 from msgspec import Meta
 
@@ -20,8 +20,6 @@ from zarathustra.formats.measures import MAX_DIGITS, Ceilings, Measure
 from zarathustra.formats.metadata import DatasetInfo, Metadata
 from zarathustra.formats.metadata_changes import Edit
 from zarathustra.formats.preprocessing import DataLink
-
-T = TypeVar("T")
 
 Amount = Annotated[str, Meta(description="In the smallest unit of the project's token; wei for ETH.")]
 Score = Annotated[int, Meta(description="In millionths; higher is better. `Measure` says how to convert it.")]
@@ -932,7 +930,7 @@ class NetworkStatus:
 
 
 @dataclass(frozen=True)
-class Page(Generic[T]):
+class Page[T]:
     """One page of a list. To get the next page, pass `next` as the `after` parameter; it is null on the last page."""
 
     items: tuple[T, ...]

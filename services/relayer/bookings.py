@@ -124,5 +124,5 @@ class Bookings:
             async with asyncio.timeout(DOWNLOAD_SECONDS), self._downloads:
                 file = await self._chain.artefacts.fetch(snapshot.params.parameters_cid, max_bytes=MAX_PARAMETERS_BYTES)
                 return await asyncio.to_thread(measure_work, architecture, file)
-        except (TimeoutError, ZarathustraError):
+        except TimeoutError, ZarathustraError:
             return 0

@@ -1,12 +1,9 @@
 """Start-time fair queueing, which shares the evaluator by the time that each queue has used."""
 
 from collections.abc import Hashable, Iterable
-from typing import Generic, TypeVar
-
-K = TypeVar("K", bound=Hashable)
 
 
-class FairQueue(Generic[K]):
+class FairQueue[K: Hashable]:
     """Picks the key that has been charged least. An idle key saves up no credit, and keeps its debt."""
 
     def __init__(self) -> None:

@@ -128,7 +128,7 @@ class Subscriptions:
         attempts, due, result = message.attempts + 1, None, "sent"
         try:
             await self._deliver(message)
-        except (ZarathustraError, ValueError):  # the latter from a URL; not logged, because that is personal data
+        except ZarathustraError, ValueError:  # the latter from a URL; not logged, because that is personal data
             result = "failed"
             due = self._context.now + int(BACKOFF.compute_delay(attempts)) if attempts < MAX_ATTEMPTS else None
         self._sent.labels(result=result).inc()

@@ -75,7 +75,7 @@ class Decisions:
             raise TooEarly(Reason.TOO_MANY_RECORDS, "the performer has too many proposals in progress")
 
     @contextmanager
-    def deciding(self, evaluation: Evaluation) -> Iterator["PendingResponse"]:
+    def deciding(self, evaluation: Evaluation) -> Iterator[PendingResponse]:
         """Context manager that marks a proposal as under evaluation, and counts it against its sender's limit.
 
         If the `with` block exits without a response, the proposal is forgotten, so that a duplicate is evaluated again.

@@ -98,7 +98,7 @@ class _Response:
     headers: Mapping[str, str] = field(default_factory=dict)
 
     @property
-    def content(self) -> "_Response":
+    def content(self) -> _Response:
         return self
 
     async def iter_chunked(self, _size: int) -> AsyncIterator[bytes]:

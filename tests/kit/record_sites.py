@@ -81,7 +81,7 @@ class RecordSite:
     chain: FakeChain
     broker: MemoryBroker = field(default_factory=open_broker)
     store: MemoryStore = field(default_factory=MemoryStore)
-    running: "asyncio.Task[None] | None" = None
+    running: asyncio.Task[None] | None = None
 
     @property
     def url(self) -> str:

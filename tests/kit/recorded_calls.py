@@ -54,7 +54,7 @@ def _is_same(released: Any, found: Any) -> bool:
     if type(released) is not type(found):
         return False
     if isinstance(released, list):
-        return len(released) == len(found) and all(map(_is_same, released, found))
+        return len(released) == len(found) and all(map(_is_same, released, found, strict=True))
     if isinstance(released, float):
         return math.isclose(released, found, rel_tol=TOLERANCE, abs_tol=TOLERANCE / 100)
     return bool(released == found)

@@ -105,7 +105,7 @@ class RunningRelayer:
         rows = self.relayer.context.database.read("SELECT content FROM files WHERE name LIKE 'models/%'")
         return [bytes(content) for (content,) in rows]
 
-    def subscribe(self, *entrants: "FreeEntrant") -> None:
+    def subscribe(self, *entrants: FreeEntrant) -> None:
         """Have messages written for entrants, but sent nowhere."""
         for one in entrants:
             statement = "INSERT INTO subscriptions VALUES (?, '', 0, ?, 1)"

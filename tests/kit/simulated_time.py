@@ -29,7 +29,7 @@ START_S = 1_000_000.0  # arbitrary, but large enough not to be mistaken for a du
 class InlineExecutor(Executor):
     """Runs work at once, in the calling thread, so that the order of events does not depend on threads."""
 
-    def submit(self, fn: Callable[P, T], /, *args: P.args, **kwargs: P.kwargs) -> "Future[T]":
+    def submit(self, fn: Callable[P, T], /, *args: P.args, **kwargs: P.kwargs) -> Future[T]:
         future: Future[T] = Future()
         try:
             future.set_result(fn(*args, **kwargs))
@@ -85,7 +85,7 @@ class SimulatedLoop(asyncio.SelectorEventLoop):
             lambda loop, work, **options: _NumberedTask(next(self._numbers), work, loop=loop, **options)
         )
 
-    def create_future(self) -> "asyncio.Future[Any]":
+    def create_future(self) -> asyncio.Future[Any]:
         """See `asyncio.loop.create_future`."""
         return _NumberedFuture(next(self._numbers), self)
 
@@ -95,7 +95,7 @@ class SimulatedLoop(asyncio.SelectorEventLoop):
         self._clock_resolution = max(self._clock_resolution, ulp(self._simulated.now_s))
         return self._simulated.now_s
 
-    def run_in_executor(self, executor: Executor | None, func: Callable[[*Ts], T], *args: *Ts) -> "asyncio.Future[T]":
+    def run_in_executor(self, executor: Executor | None, func: Callable[[*Ts], T], *args: *Ts) -> asyncio.Future[T]:
         """Run `func` immediately in this thread, ignoring `executor`."""
         return asyncio.wrap_future(self._inline.submit(func, *args), loop=self)
 
@@ -105,7 +105,7 @@ def now_ms() -> int:
     return int(asyncio.get_running_loop().time() * 1_000)
 
 
-def simulate(main: Coroutine[Any, Any, T]) -> T:
+def simulate[T](main: Coroutine[Any, Any, T]) -> T:
     """Run `main` in simulated time."""
     with asyncio.Runner(loop_factory=SimulatedLoop) as runner:
         return runner.run(main)

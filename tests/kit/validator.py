@@ -67,7 +67,7 @@ class Scene:
     files: MemoryStore
     directory: Path
     logs: list[tuple[VoteLog, Path]] = field(default_factory=list)
-    running: list["asyncio.Task[Any]"] = field(default_factory=list)
+    running: list[asyncio.Task[Any]] = field(default_factory=list)
 
     def open_site(self, keys: OperatorKeys = KEYS[0], *, takes_unfinished: bool = True) -> Site:
         path = self.directory / f"votes-{len(self.logs)}"
@@ -162,7 +162,7 @@ class Scene:
             except TooEarly:
                 await self.driver.clock.wait_for_next()
 
-    def start(self, site: Site, record: Record) -> "asyncio.Task[Any]":
+    def start(self, site: Site, record: Record) -> asyncio.Task[Any]:
         """Handle the record in a background task, which is cancelled when the scene closes."""
         self.running.append(asyncio.create_task(self.vote(site, record)))
         return self.running[-1]

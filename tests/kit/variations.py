@@ -101,7 +101,7 @@ def _compute_effects(rows: HiddenRows, outputs: Array, move: Array) -> Array:
     if rows.scorer.metric.loss is not None:
         down, up = (rows.scorer.measure(outputs + sign * move, rows.targets) for sign in (-1, 1))
         return (down - up).sum(axis=1, keepdims=True)
-    return np.sum(list(map(_count_passed_rows, outputs.T, move.T, rows.targets.T)), axis=0)[:, None]
+    return np.sum(list(map(_count_passed_rows, outputs.T, move.T, rows.targets.T, strict=True)), axis=0)[:, None]
 
 
 def _count_passed_rows(outputs: Array, move: Array, targets: Array) -> Array:

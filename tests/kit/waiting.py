@@ -2,9 +2,7 @@
 
 import asyncio
 from collections.abc import Awaitable, Callable
-from typing import Final, TypeVar
-
-T = TypeVar("T")
+from typing import Final
 
 DEADLINE_S: Final = 180.0  # Only a hang should reach this timeout. With six processes per core, 4 s of work takes 45 s.
 IDLE_TURNS: Final = 100  # event loop iterations; more than the longest chain of callbacks needs
@@ -29,7 +27,7 @@ async def until(condition: Callable[[], bool | Awaitable[bool]]) -> None:
             await asyncio.sleep(max(POLL_S, POLL_SHARE * (get_time() - started)))
 
 
-async def within(work: Awaitable[T]) -> T:
+async def within[T](work: Awaitable[T]) -> T:
     """Return the result of `work`. Fails after DEADLINE_S."""
     return await asyncio.wait_for(work, DEADLINE_S)
 

@@ -53,11 +53,11 @@ def build_environment(compose: str) -> str:
     )
 
 
-def _describe(field: "dataclasses.Field[Any]") -> str:
+def _describe(field: dataclasses.Field[Any]) -> str:
     default = describe_default(field)
     text = default.strip("`") if default.startswith("`") else ""
     return f"# {field.metadata[MEANING]}\n{'' if _is_required(field) else '#'}{field.name.upper()}={text}\n"
 
 
-def _is_required(field: "dataclasses.Field[Any]") -> bool:
+def _is_required(field: dataclasses.Field[Any]) -> bool:
     return field.default is dataclasses.MISSING

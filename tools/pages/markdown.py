@@ -3,11 +3,8 @@
 from collections import defaultdict
 from collections.abc import Hashable, Iterable, Iterator, Mapping, Sequence
 from textwrap import wrap
-from typing import TypeVar
 
 MAX_WIDTH = 120
-
-T = TypeVar("T", bound=Hashable)
 
 
 def build_page(title: str, source: str, *blocks: str) -> str:
@@ -35,7 +32,7 @@ def build_table(header: Sequence[str], rows: Iterable[Sequence[str]]) -> str:
     return "\n".join(f"| {' | '.join(cell.replace('|', chr(92) + '|') for cell in line)} |" for line in lines)
 
 
-def share(items: Mapping[str, Iterable[T]]) -> Iterator[tuple[str, list[T]]]:
+def share[T: Hashable](items: Mapping[str, Iterable[T]]) -> Iterator[tuple[str, list[T]]]:
     """Group items by the set of owners that have them, under a heading of those owners. The most shared come first."""
     owners: defaultdict[T, list[str]] = defaultdict(list)
     for owner, things in items.items():

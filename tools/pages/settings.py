@@ -97,20 +97,20 @@ def _build_rules() -> list[str]:
     ]
 
 
-def _describe_value(field: "dataclasses.Field[Any]", kind: str) -> str:
+def _describe_value(field: dataclasses.Field[Any], kind: str) -> str:
     """Describe a setting's default or, if it has none, its type and whether it is required."""
     default = describe_default(field)
     return {"required": f"{kind}, required", "none": kind, "``": kind}.get(default, default)
 
 
-def _get_meaning(service: str, field: "dataclasses.Field[Any]") -> str:
+def _get_meaning(service: str, field: dataclasses.Field[Any]) -> str:
     meaning = field.metadata.get(MEANING)
     if not meaning:
         raise ValueError(f"services.{service}: the setting {field.name} has no meaning; declare it with `setting`")
     return str(meaning)
 
 
-def describe_default(field: "dataclasses.Field[Any]") -> str:
+def describe_default(field: dataclasses.Field[Any]) -> str:
     """Format a setting's default as inline code; "required" or "none" if it has no value."""
     match field.default:
         case dataclasses.MISSING:

@@ -12,7 +12,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from functools import cache, cached_property
 from importlib import resources
 from itertools import product
-from typing import Any, Final, TypeVar, get_args, get_type_hints
+from typing import Any, Final, get_args, get_type_hints
 
 from zarathustra.chain.codec import CodecError, decode, encode
 from zarathustra.core.errors import Invalid, Retry
@@ -51,8 +51,6 @@ _FOLDER: Final = resources.files("zarathustra.chain").joinpath("abi")
 SELECTOR_LENGTH: Final = 4
 WORD_LENGTH: Final = 32
 FACT_CLASSES: Final[Mapping[str, type]] = {fact.__name__: fact for fact in get_args(Fact)}
-
-T = TypeVar("T")
 
 
 @dataclasses.dataclass(frozen=True)
@@ -191,14 +189,14 @@ def decode_result(abi: Abi, function: str, data: bytes) -> tuple[Any, ...]:
     )
 
 
-def decode_struct(abi: Abi, function: str, data: bytes, value_class: type[T]) -> T:
+def decode_struct[T](abi: Abi, function: str, data: bytes, value_class: type[T]) -> T:
     """Decode a function's single struct result into the dataclass `value_class`. Raises Retry(RPC_ERROR)."""
     outputs = abi.functions[function].outputs
     value: T = _from_abi(outputs[0], _decode(outputs, data)[0], value_class)
     return value
 
 
-def decode_structs(abi: Abi, function: str, data: bytes, value_class: type[T]) -> tuple[T, ...]:
+def decode_structs[T](abi: Abi, function: str, data: bytes, value_class: type[T]) -> tuple[T, ...]:
     """Decode a function's array of structs into instances of `value_class`. Raises Retry(RPC_ERROR)."""
     outputs = abi.functions[function].outputs
     return tuple(_build_dataclass(value_class, outputs[0].components, value) for value in _decode(outputs, data)[0])
@@ -210,7 +208,7 @@ def decode_fact(entry: Entry, topics: Sequence[bytes], data: bytes) -> Fact:
     return fact
 
 
-def decode_fact_of(fact_class: type[T], entry: Entry, topics: Sequence[bytes], data: bytes) -> T:
+def decode_fact_of[T](fact_class: type[T], entry: Entry, topics: Sequence[bytes], data: bytes) -> T:
     """Decode a log of the event `entry` into the dataclass `fact_class`. Raises Retry(RPC_ERROR)."""
     values = decode_event(entry, topics, data)
     fact: T = _build_dataclass(fact_class, entry.inputs, list(values.values()))

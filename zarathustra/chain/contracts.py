@@ -7,7 +7,7 @@ transaction, it raises Retry.
 
 from collections.abc import Collection, Iterable
 from dataclasses import dataclass
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 from zarathustra.chain import abi
 from zarathustra.chain.abi import FACT_CLASSES, Contract, decode_fact, decode_result, encode_call
@@ -57,8 +57,6 @@ GAS_FLOORS: Final = {
     "advance": gas_costs.OPENING,
 }
 MAX_COUNTED_PENDING: Final = 1_000  # keeps a commit's floor below any block's gas limit
-
-F = TypeVar("F")
 
 
 @dataclass(frozen=True)
@@ -154,7 +152,7 @@ class Executed:
     facts: tuple[Fact, ...]
 
 
-def find_fact(executed: Executed, fact_class: type[F]) -> F:
+def find_fact[F](executed: Executed, fact_class: type[F]) -> F:
     """Return a transaction's first event of the given type. Raises LookupError if it emitted none."""
     for fact in executed.facts:
         if isinstance(fact, fact_class):

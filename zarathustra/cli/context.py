@@ -205,12 +205,12 @@ HASH = HashType()
 AMOUNT = AmountType()
 
 
-def network_option(command: F) -> F:
+def network_option[F: Callable[..., Any]](command: F) -> F:
     """Add the --network option, which the command receives as a `Network`."""
     return _add_network_option(command, load_network)
 
 
-def optional_network_option(command: F) -> F:
+def optional_network_option[F: Callable[..., Any]](command: F) -> F:
     """Add an optional --network. The command receives None if the profile has no network either."""
 
     def resolve_network(context: click.Context, _parameter: click.Parameter, value: Path | None) -> Network | None:
@@ -220,17 +220,17 @@ def optional_network_option(command: F) -> F:
     return _build_network_option(resolve_network)(command)
 
 
-def network_file_option(command: F) -> F:
+def network_file_option[F: Callable[..., Any]](command: F) -> F:
     """Add the --network option, which the command receives as a `NetworkFile`."""
     return _add_network_option(command, load_network_file)
 
 
-def services_network_option(command: F) -> F:
+def services_network_option[F: Callable[..., Any]](command: F) -> F:
     """Add the --network option as a `NetworkFile`. Without a file, an operator's environment variables are used."""
     return _add_network_option(command, load_network_file, find_other=load_services_network)
 
 
-def _add_network_option(
+def _add_network_option[F: Callable[..., Any]](
     command: F,
     load: Callable[[Path], Network | NetworkFile],
     *,
@@ -261,12 +261,12 @@ def load_services_network() -> NetworkFile | None:
     )
 
 
-def account_options(command: F) -> F:
+def account_options[F: Callable[..., Any]](command: F) -> F:
     """Add --key-file and --password-file, which the command receives together as `account`."""
     return _add_account_options(command, is_required=True)
 
 
-def optional_account_options(command: F) -> F:
+def optional_account_options[F: Callable[..., Any]](command: F) -> F:
     """Add the options of `account_options`. The command's `account` is None if the user has no key."""
     return _add_account_options(command, is_required=False)
 
@@ -277,7 +277,7 @@ def build_missing_key_error() -> click.UsageError:
     return _build_missing_option_error(context, next(one for one in context.command.params if one.name == "key_file"))
 
 
-def _add_account_options(command: F, *, is_required: bool) -> F:
+def _add_account_options[F: Callable[..., Any]](command: F, *, is_required: bool) -> F:
     def find_key(context: click.Context, parameter: click.Parameter, value: Path | None) -> Path | None:
         path = value or load_context_profile(context).key_file
         return _require_path_option(context, parameter, path) if is_required else path
@@ -319,12 +319,12 @@ def _has_key_option() -> bool:
     return click.get_current_context().get_parameter_source("key_file") is click.core.ParameterSource.COMMANDLINE
 
 
-def signing_options(command: F) -> F:
+def signing_options[F: Callable[..., Any]](command: F) -> F:
     """Add the options of a command that uses an account: --network, the key options and --json."""
     return json_option(account_options(network_option(command)))
 
 
-def owner_options(command: F) -> F:
+def owner_options[F: Callable[..., Any]](command: F) -> F:
     """Add --network (passed as a `NetworkFile`), --key-file, --password-file and --json to a command."""
     return json_option(account_options(network_file_option(command)))
 
@@ -351,7 +351,7 @@ def _build_missing_option_error(context: click.Context, parameter: click.Paramet
     )
 
 
-def champion_option(command: F) -> F:
+def champion_option[F: Callable[..., Any]](command: F) -> F:
     """Add --champion, which selects one of a project's earlier champions."""
     text = "Take this earlier champion, as `project show` lists it. The baseline is 0."
     return click.option("--champion", type=INDEX, metavar="SUBMISSION", help=text)(command)

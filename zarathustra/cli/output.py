@@ -6,7 +6,7 @@ import textwrap
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from datetime import UTC, datetime
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 import click
 
@@ -14,12 +14,10 @@ from zarathustra.core.errors import escape
 from zarathustra.telemetry.status_line import clear_status_line, overwrite_line
 from zarathustra.wire.json_view import to_json_value
 
-F = TypeVar("F", bound=Callable[..., Any])
-
 WIDTH: Final = 80  # columns; fixed, whatever the terminal's width
 
 
-def json_option(command: F) -> F:
+def json_option[F: Callable[..., Any]](command: F) -> F:
     """Add the --json flag, which the command receives as `as_json`."""
     return click.option("--json", "as_json", is_flag=True, help="Print the result as JSON.")(command)
 

@@ -3,7 +3,6 @@
 import asyncio
 from collections.abc import Awaitable, Callable
 from contextlib import AbstractAsyncContextManager
-from typing import TypeVar
 
 from zarathustra.core.formatting.amounts import ETH, Token
 from zarathustra.core.types import Address
@@ -11,11 +10,8 @@ from zarathustra.sdk.network.client import Client, Reader, open_client, open_rea
 from zarathustra.sdk.network.config import Network
 from zarathustra.signing.keys import EcdsaSecretKey
 
-C = TypeVar("C")
-T = TypeVar("T")
 
-
-def read(network: Network, work: Callable[[Reader], Awaitable[T]]) -> T:
+def read[T](network: Network, work: Callable[[Reader], Awaitable[T]]) -> T:
     """Run the async callback `work` with a read-only connection to the network, and return its result."""
     return run_with(open_reader(network), work)
 
@@ -25,12 +21,12 @@ def read_token(network: Network, address: Address) -> Token:
     return ETH if address == ETH.address else read(network, lambda reader: reader.tokens.fetch(address))
 
 
-def act(network: Network, key: EcdsaSecretKey, work: Callable[[Client], Awaitable[T]]) -> T:
+def act[T](network: Network, key: EcdsaSecretKey, work: Callable[[Client], Awaitable[T]]) -> T:
     """Run the async callback `work` with a client that signs transactions with `key`, and return its result."""
     return run_with(open_client(network, key), work)
 
 
-def run_with(opening: AbstractAsyncContextManager[C], work: Callable[[C], Awaitable[T]]) -> T:
+def run_with[C, T](opening: AbstractAsyncContextManager[C], work: Callable[[C], Awaitable[T]]) -> T:
     """Enter an async context manager, run `work` with its value, and return the result."""
 
     async def enter_and_run() -> T:

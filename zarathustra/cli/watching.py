@@ -3,7 +3,7 @@
 import time
 from collections.abc import Awaitable, Callable
 from datetime import UTC, datetime
-from typing import Final, TypeVar
+from typing import Final
 
 import click
 
@@ -16,10 +16,8 @@ __all__ = ["follow", "show_progress"]
 
 MAX_FAILURES: Final = 30  # consecutive failures; enough for a node to restart
 
-T = TypeVar("T")
 
-
-async def follow(
+async def follow[T](
     fetch: Callable[[], Awaitable[T]],
     *,
     describe: Callable[[T], str],

@@ -4,11 +4,8 @@ from collections import Counter, deque
 from collections.abc import Collection, Hashable, Mapping
 from dataclasses import dataclass
 from enum import IntEnum, StrEnum, auto
-from typing import Generic, TypeVar
 
 from zarathustra.core.types import ProjectId
-
-F = TypeVar("F", bound=Hashable)  # a file's identifier
 
 
 class Tier(StrEnum):
@@ -29,7 +26,7 @@ class Priority(IntEnum):
 
 
 @dataclass(frozen=True, eq=False)
-class Bundle(Generic[F]):
+class Bundle[F: Hashable]:
     """Files of one project that are kept or evicted together.
 
     Attributes:
@@ -57,14 +54,14 @@ class Bundle(Generic[F]):
 
 
 @dataclass(frozen=True)
-class Plan(Generic[F]):
+class Plan[F: Hashable]:
     """The bundles to keep, best first, with the budget that pays for each, and the bytes used of each budget."""
 
     kept: Mapping[Bundle[F], Tier]
     used: Mapping[Tier, int]
 
 
-def plan_storage(bundles: Collection[Bundle[F]], budgets: Mapping[Tier, int]) -> Plan[F]:
+def plan_storage[F: Hashable](bundles: Collection[Bundle[F]], budgets: Mapping[Tier, int]) -> Plan[F]:
     """Fill the active budget and then the archive with the best bundles. All others are to be evicted.
 
     A file that several bundles share is counted once.
@@ -94,7 +91,7 @@ class Upload:
     is_for_competition: bool = False
 
 
-def make_room(uploads: Mapping[F, Upload], client: str, size: int, *, budget: int) -> Collection[F] | None:
+def make_room[F: Hashable](uploads: Mapping[F, Upload], client: str, size: int, *, budget: int) -> Collection[F] | None:
     """Return the unpaid uploads to drop so that a client can add `size` bytes, or None if it must be refused.
 
     Uploads are free, so anybody could fill the budget. The client that holds the most therefore loses its oldest files,

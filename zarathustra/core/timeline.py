@@ -13,7 +13,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from enum import StrEnum
 from types import MappingProxyType
-from typing import Final, TypeVar
+from typing import Final
 
 from zarathustra.core.events import (
     Fact,
@@ -37,8 +37,6 @@ from zarathustra.core.messages import (
 )
 from zarathustra.core.project import Need
 from zarathustra.core.types import Attempt, BlockNumber, OperatorId, TaskId, Wei
-
-T = TypeVar("T")
 
 
 class Stage(StrEnum):
@@ -254,7 +252,7 @@ def _find_attempt(fact: Fact | Message) -> tuple[TaskId, Attempt] | None:
             return None
 
 
-def _filter_by_type(seen: Iterable[Seen], kind: type[T]) -> list[tuple[T, Seen]]:
+def _filter_by_type[T](seen: Iterable[Seen], kind: type[T]) -> list[tuple[T, Seen]]:
     return [(one.fact, one) for one in seen if isinstance(one.fact, kind)]
 
 

@@ -65,7 +65,8 @@ def map_array_file(path: Path) -> dict[str, NDArray[Any]]:
 
 
 def _bfloat16_to_float32(values: NDArray[Any]) -> NDArray[np.float32]:
-    return (values["upper_half"].astype("<u4") << 16).view(np.float32)
+    bits: NDArray[np.uint32] = values["upper_half"].astype("<u4") << 16
+    return bits.view(np.float32)
 
 
 def encode_data_set(arrays: Mapping[str, Any]) -> bytes:

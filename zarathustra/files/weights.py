@@ -15,7 +15,7 @@ from functools import partial
 from io import BytesIO
 from pathlib import Path
 from pickle import UnpicklingError
-from typing import Any, Final, Protocol, TypeAlias, TypeVar
+from typing import Any, Final, Protocol, TypeAlias
 
 import numpy as np
 from numpy.typing import NDArray
@@ -73,7 +73,6 @@ class Module(Protocol):
 
 
 Model: TypeAlias = Module | Mapping[str, NDArray[Any]] | str | Path
-T = TypeVar("T")
 ReadPart: TypeAlias = Callable[[str], bytes]
 
 
@@ -189,7 +188,7 @@ def read_base(path: Path, architecture: bytes) -> bytes:
     return encode_model(path)
 
 
-def _read_path(path: Path, decode: Callable[[bytes, ReadPart], T]) -> T:
+def _read_path[T](path: Path, decode: Callable[[bytes, ReadPart], T]) -> T:
     path = find_weights_file(path)
     content = read_file(path, max_bytes=MAX_PARAMETERS_BYTES)
     try:

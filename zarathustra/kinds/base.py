@@ -10,7 +10,7 @@ from abc import ABC, abstractmethod
 from collections.abc import Mapping, Sequence
 from os import PathLike
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, ClassVar, Generic, NamedTuple, TypeVar
+from typing import TYPE_CHECKING, Any, ClassVar, Final, NamedTuple
 
 import numpy as np
 
@@ -43,10 +43,6 @@ if TYPE_CHECKING:
     from zarathustra.drafting.options import Options
     from zarathustra.scoring.onnx_export.graph import GraphBuilder
 
-P_co = TypeVar("P_co", bound=Preprocessing | None, covariant=True)
-S_co = TypeVar("S_co", bound=Supervised, covariant=True)
-M_co = TypeVar("M_co", bound=Media, covariant=True)
-
 
 class PublicData(NamedTuple):
     """The untrusted files from which a preview is built. The portal's `Job` describes the last three fields."""
@@ -68,14 +64,14 @@ class Inputs(NamedTuple):
     ambiguous: Mapping[str, Ambiguity] = {}
 
 
-class Kind(Generic[P_co]):
+class Kind[P: Preprocessing | None]:
     """A kind of data. The defaults serve a project without a preprocessing file."""
 
     options: ClassVar[tuple[str, ...]] = ()  # the fields of `Options` that set it up; a next round inherits them
     prediction_error = "this project has no preprocessing.json, so raw rows cannot be turned into the model's inputs"
 
-    def __init__(self, fitted: P_co) -> None:
-        self.fitted = fitted
+    def __init__(self, fitted: P) -> None:
+        self.fitted: Final = fitted
 
     def describe_problem(self) -> str:
         """Say in one Markdown paragraph what a model has to predict, and from which inputs, if that is known."""
@@ -115,7 +111,7 @@ class Kind(Generic[P_co]):
         return None
 
 
-class RowKind(Kind[S_co], ABC):
+class RowKind[S: Supervised](Kind[S], ABC):
     """A kind whose rows each have a target. All such kinds share their splits, metrics and evaluators."""
 
     options: ClassVar[tuple[str, ...]] = (
@@ -216,7 +212,7 @@ class RowKind(Kind[S_co], ABC):
         return arrays[TARGET].ndim == 1 and arrays[INPUT].shape[:1] == arrays[TARGET].shape
 
 
-class MediaKind(RowKind[M_co]):
+class MediaKind[M: Media](RowKind[M]):
     """A kind with one input column, which can be read from a file for each row and published in its original form."""
 
     guide: ClassVar[Guide]

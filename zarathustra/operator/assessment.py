@@ -11,7 +11,7 @@ from collections.abc import AsyncIterator, Awaitable, Callable, Container, Corou
 from contextlib import AbstractAsyncContextManager, AsyncExitStack, asynccontextmanager, nullcontext
 from dataclasses import dataclass, field
 from functools import partial
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 from zarathustra.core.bounded_dict import BoundedDict
 from zarathustra.core.competition import TaskKind
@@ -52,7 +52,6 @@ RESERVED_BYTES: Final = 4 * SMALL_TASK_BYTES  # further memory for small tasks, 
 BUSY_SECONDS: Final = 1.0
 MAX_UNFINISHED: Final = 1024  # failed tasks to remember; evicted ones are tried again
 
-T = TypeVar("T")
 
 Evaluate = Callable[[EvaluateRequest], Awaitable[EvaluateResult]]
 TakeTurn = Callable[[], AbstractAsyncContextManager[None]]
@@ -435,14 +434,14 @@ class _EarlyResult(Exception):  # noqa: N818  (an early result, no error)
         self.result = result
 
 
-async def _blame_owner(work: Awaitable[T]) -> T:
+async def _blame_owner[T](work: Awaitable[T]) -> T:
     try:
         return await work
     except Invalid as error:
         raise _EarlyResult(EvaluateResult(Code.EVALUATOR_FAILED, error.reason, (), ())) from error
 
 
-async def _blame_contributor(work: Awaitable[T], gives_up: bool) -> T:
+async def _blame_contributor[T](work: Awaitable[T], gives_up: bool) -> T:
     try:
         return await work
     except Invalid as error:

@@ -3,7 +3,7 @@
 import asyncio
 from collections.abc import Awaitable, Callable, Coroutine
 from contextlib import suppress
-from typing import Any, TypeVar
+from typing import Any
 
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.reasons import Reason
@@ -11,13 +11,11 @@ from zarathustra.core.task import TaskStatus
 from zarathustra.core.types import BlockNumber, TaskId
 from zarathustra.operator.chain_state.view import ChainView
 
-T = TypeVar("T")
-
 # Waits until the task may have changed since the given head, and returns the new head.
 WaitForChange = Callable[[BlockNumber], Awaitable[BlockNumber]]
 
 
-async def run_while_open(
+async def run_while_open[T](
     work: Coroutine[Any, Any, T], task_id: TaskId, *, view: ChainView, head: BlockNumber, wait: WaitForChange
 ) -> T:
     """Await `work`, but cancel it and raise Invalid(TASK_CLOSED) if the task becomes final after block `head`."""

@@ -9,7 +9,7 @@ Kafka ──────────┘   signer ────┘
 from collections.abc import Callable, Mapping
 from contextlib import AbstractContextManager, AsyncExitStack
 from dataclasses import dataclass, field, replace
-from typing import Generic, Protocol, TypeVar
+from typing import Protocol
 
 from zarathustra.bus.topics import group_name
 from zarathustra.core.digests import Domain
@@ -67,10 +67,6 @@ class HasSigningKey(Protocol):
     def signing_key(self) -> EcdsaSecretKey: ...
 
 
-S = TypeVar("S", bound=TaskServiceSettings)
-K = TypeVar("K", bound=HasSigningKey)
-
-
 @dataclass(frozen=True)
 class Parts:
     """The open clients that a performer or validator uses: chain, Kafka, evaluator and IPFS."""
@@ -85,7 +81,7 @@ class Parts:
 
 
 @dataclass(frozen=True)
-class Role(Generic[S, K]):
+class Role[S: TaskServiceSettings, K: HasSigningKey]:
     """The service-specific part of a performer or validator: its name, topics, signer and jobs."""
 
     name: str
@@ -99,7 +95,7 @@ def be_honest(assess: Assess) -> Assess:
     return assess
 
 
-async def run_role(
+async def run_role[S: TaskServiceSettings, K: HasSigningKey](
     role: Role[S, K], settings: S, runtime: Runtime, *, distort: Callable[[Assess], Assess] = be_honest
 ) -> None:
     """Run a performer or validator until it is stopped. The devnet passes `distort` to simulate a lying operator."""

@@ -9,14 +9,12 @@ import json
 import re
 from enum import Enum
 from functools import cache
-from typing import Any, Final, TypeVar, get_args, get_origin, get_type_hints
+from typing import Any, Final, get_args, get_origin, get_type_hints
 
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Address, EcdsaSignature, Wei
 from zarathustra.formats.strict_json import parse_object
-
-T = TypeVar("T")
 
 MAX_JSON_BYTES: Final = 16 << 20  # a leaderboard of 30,000 rows
 _HEX: Final = re.compile("0x(?:[0-9a-fA-F]{2})*")
@@ -29,7 +27,7 @@ def encode(value: object) -> str:
     return json.dumps(value, default=_to_json, separators=(",", ":"))
 
 
-def decode(kind: type[T], raw: bytes | str) -> T:
+def decode[T](kind: type[T], raw: bytes | str) -> T:
     """Decode untrusted JSON into a dataclass. Raises Invalid, naming the field that is missing or malformed."""
     content = raw.encode(errors="replace") if isinstance(raw, str) else raw
     decoded: T = _convert(kind, parse_object(content, max_bytes=MAX_JSON_BYTES), "the message")

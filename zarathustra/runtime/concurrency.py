@@ -2,12 +2,9 @@
 
 import asyncio
 from collections.abc import Awaitable, Callable, Iterable
-from typing import TypeVar
-
-T = TypeVar("T")
 
 
-async def run_concurrently(do: Callable[[T], Awaitable[object]], things: Iterable[T], *, at_once: int) -> None:
+async def run_concurrently[T](do: Callable[[T], Awaitable[object]], things: Iterable[T], *, at_once: int) -> None:
     """Await `do` for each item, at most `at_once` at a time. Raises the first error."""
     slots = asyncio.Semaphore(at_once)
 

@@ -16,7 +16,6 @@ from collections.abc import Awaitable, Callable, Iterable, Mapping
 from contextlib import AsyncExitStack, suppress
 from dataclasses import dataclass, field
 from random import Random, SystemRandom
-from typing import TypeVar
 
 from aiohttp import web
 from aiohttp.typedefs import Middleware
@@ -34,7 +33,6 @@ from zarathustra.telemetry.log import Logger, configure_logging, get_logger
 from zarathustra.telemetry.metrics import Metrics
 from zarathustra.telemetry.tracing import SILENT, Tracer, open_tracer
 
-S = TypeVar("S")
 Job = Callable[[], Awaitable[None]]
 
 EXIT_FAILED = 1
@@ -120,7 +118,7 @@ class Runtime:
             raise errors[0]
 
 
-def run_service(
+def run_service[S](
     service: str,
     settings_class: type[S],
     start: Callable[[S, Runtime], Awaitable[None]],
@@ -152,7 +150,7 @@ def run_service(
         raise SystemExit(EXIT_FAILED) from None
 
 
-def _run_with_watchdog(
+def _run_with_watchdog[S](
     service: str, settings: S, start: Callable[[S, Runtime], Awaitable[None]], watchdog: Watchdog
 ) -> None:
     async def start_watched(settings: S, runtime: Runtime) -> None:
@@ -186,7 +184,7 @@ async def serve(
     runtime.log.info("Service stopped")
 
 
-async def run_until_stopped(service: str, settings: S, start: Callable[[S, Runtime], Awaitable[None]]) -> None:
+async def run_until_stopped[S](service: str, settings: S, start: Callable[[S, Runtime], Awaitable[None]]) -> None:
     """Call `start`, retrying while a dependency is unavailable, until SIGTERM or SIGINT sets the stop event.
 
     A temporary HTTP server reports what startup is waiting for, until the service's own server runs. Errors from

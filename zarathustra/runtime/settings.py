@@ -16,7 +16,7 @@ import dataclasses
 import math
 from collections.abc import Callable, Mapping
 from pathlib import Path
-from typing import Any, TypeVar, get_type_hints, overload
+from typing import Any, get_type_hints, overload
 
 from zarathustra.bus.kafka.access import Mechanism, Protocol
 from zarathustra.core.config_files import decode_secret, is_quoted, unquote
@@ -24,8 +24,6 @@ from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Address, validate_length
 from zarathustra.core.unknown_keys import NEARLY_THE_SAME, find_intended_key
-
-T = TypeVar("T")
 
 MEANING = "meaning"  # the key in a field's metadata
 PREFIX = "ZARATHUSTRA_"
@@ -51,13 +49,13 @@ class Secret:
 @overload
 def setting(meaning: str) -> Any: ...
 @overload
-def setting(meaning: str, *, default: T) -> T: ...
+def setting[T](meaning: str, *, default: T) -> T: ...
 def setting(meaning: str, *, default: Any = dataclasses.MISSING) -> Any:
     """Declare a field of a settings class. `meaning` is its description for operators, without a full stop."""
     return dataclasses.field(default=default, metadata={MEANING: meaning})
 
 
-def load_settings(settings_class: type[T], environ: Mapping[str, str]) -> T:
+def load_settings[T](settings_class: type[T], environ: Mapping[str, str]) -> T:
     """Load an instance of `settings_class` from the environment variables in `environ`.
 
     Raises Invalid(BAD_SETTING) listing every missing, malformed or misspelt variable, and the problems returned by the

@@ -8,7 +8,6 @@ from typing import Any
 
 async def pause(stop: asyncio.Event, seconds: float) -> None:
     """Return after `seconds`, or as soon as `stop` is set."""
-    # Python 3.11's `wait_for` swallows a cancellation that arrives together with the stop.
     stopping = asyncio.create_task(stop.wait())
     try:
         await asyncio.wait({stopping}, timeout=seconds)

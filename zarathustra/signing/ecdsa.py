@@ -4,11 +4,11 @@ For each signature (r, s, v), (r, n − s, v with the other parity) verifies as 
 and in the contract, so each signature has one form.
 """
 
+from zarathustra.core import secp256k1
 from zarathustra.core.errors import Invalid
 from zarathustra.core.keccak import keccak
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Address, Digest, EcdsaSignature, validate_length
-from zarathustra.signing import secp256k1
 from zarathustra.signing.keys import SECP256K1_ORDER, EcdsaSecretKey
 
 SIGNATURE_LENGTH = 65

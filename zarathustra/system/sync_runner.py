@@ -14,7 +14,7 @@ P = ParamSpec("P")
 T = TypeVar("T")
 
 
-def run_interruptibly(work: Coroutine[Any, Any, T]) -> T:
+def run_interruptibly[T](work: Coroutine[Any, Any, T]) -> T:
     """Run a coroutine that pays nothing. Ctrl-C raises KeyboardInterrupt at once, as in any synchronous function.
 
     `asyncio.run` would only cancel it at its next `await`, which may be minutes away while a module is traced.
@@ -25,7 +25,7 @@ def run_interruptibly(work: Coroutine[Any, Any, T]) -> T:
         return loop.run_until_complete(work)
 
 
-def run_cancellably(work: Coroutine[Any, Any, T]) -> T:
+def run_cancellably[T](work: Coroutine[Any, Any, T]) -> T:
     """Run a coroutine that may pay. Ctrl-C cancels it at an `await`, which is what payment journals are written for."""
     with _open_runner() as runner:
         return runner.run(work)

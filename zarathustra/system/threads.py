@@ -4,9 +4,6 @@ import os
 from collections.abc import Callable
 from concurrent.futures import Future
 from threading import Thread
-from typing import TypeVar
-
-T = TypeVar("T")
 
 
 def count_cores() -> int:
@@ -14,7 +11,7 @@ def count_cores() -> int:
     return len(os.sched_getaffinity(0)) if hasattr(os, "sched_getaffinity") else os.cpu_count() or 1
 
 
-def run_in_background(work: Callable[[], T]) -> Future[T]:
+def run_in_background[T](work: Callable[[], T]) -> Future[T]:
     """Call a function in a daemon thread. An executor's thread would delay the exit after Ctrl-C until it returns."""
     future = Future[T]()
 

@@ -7,7 +7,7 @@ The aggregator reads the set from the chain, together with the task, before each
 from contextlib import suppress
 from dataclasses import fields
 from enum import IntEnum
-from typing import Final, TypeVar
+from typing import Final
 
 from google.protobuf.message import DecodeError
 
@@ -29,8 +29,6 @@ from zarathustra.core.vote import Vote
 from zarathustra.v1 import aggregation_pb2 as pb
 from zarathustra.wire.codec import decode_as, encode
 from zarathustra.wire.serialize import serialize
-
-T = TypeVar("T", bound=IntEnum)
 
 VERSION: Final = 0  # see `aggregation.proto`
 TASK_FIELDS: Final = tuple(pb.AggregationTask.DESCRIPTOR.fields_by_name)  # fields of Task and TaskInput
@@ -141,7 +139,7 @@ def _decode_ballot(task_id: TaskId, message: pb.AggregationBallot) -> tuple[Vote
     )
 
 
-def _read_enum_member(kind: type[T], number: int) -> T:
+def _read_enum_member[T: IntEnum](kind: type[T], number: int) -> T:
     """Return the enum member with the value `number`, or the member with the value 0 if `number` is unknown.
 
     A newer software version may have stored an unknown value. The fallback is safe, because it makes the aggregator

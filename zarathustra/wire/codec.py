@@ -9,7 +9,7 @@ import types
 from collections.abc import Callable, Mapping
 from enum import IntEnum
 from functools import cache
-from typing import Any, TypeVar, Union, get_args, get_origin, get_type_hints
+from typing import Any, Union, get_args, get_origin, get_type_hints
 
 from google.protobuf.descriptor import FieldDescriptor
 from google.protobuf.message import DecodeError, Message
@@ -26,8 +26,6 @@ _MODULES = (chain_events_pb2, evaluations_pb2, attestations_pb2, certificates_pb
 # The size of uint256. An attacker could send a longer integer, and Python raises ValueError when it formats one with
 # thousands of digits, so logging it would crash the service.
 MAX_INTEGER_BYTES = 32
-
-T = TypeVar("T")
 
 
 def encode(value: object) -> bytes:
@@ -49,7 +47,7 @@ def decode(record_type: str, data: bytes) -> events.ChainEvent | events.Retracte
     return value
 
 
-def decode_as(value_class: type[T], data: bytes) -> T:
+def decode_as[T](value_class: type[T], data: bytes) -> T:
     """Parse protobuf bytes into an instance of `value_class`. Raises Invalid(UNPARSABLE)."""
     message = _message_class(value_class.__name__)()
     try:
@@ -130,7 +128,7 @@ def _int_to_bytes(number: int) -> bytes:
 # ---- message to value
 
 
-def _from_message(value_class: type[T], message: Message) -> T:
+def _from_message[T](value_class: type[T], message: Message) -> T:
     readers = _field_readers(value_class)  # type: ignore[arg-type]  # classes are hashable
     try:
         return value_class(**{name: read(message) for name, read in readers.items()})

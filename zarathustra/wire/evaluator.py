@@ -139,7 +139,8 @@ def decode_request(data: bytes | bytearray) -> EvaluateRequest:
     except DecodeError as error:
         raise Invalid(Reason.UNPARSABLE, "parse protobuf", type="EvaluateRequest") from error
     values = {one.name: getattr(message, one.name) for one in fields(EvaluateRequest)}
-    return EvaluateRequest(**values | files | {"formats": tuple(message.formats)})
+    values.update(files, formats=tuple(message.formats))
+    return EvaluateRequest(**values)
 
 
 def _split_files(data: bytes | bytearray) -> tuple[dict[str, bytes], bytes | bytearray]:

@@ -73,7 +73,7 @@ class Manifest:
     def roots(self) -> set[BlockId]:
         return {*self.owners, *self.test_set, *self.list_files(self.models)}
 
-    def exclude(self, roots: frozenset[BlockId]) -> "Manifest":
+    def exclude(self, roots: frozenset[BlockId]) -> Manifest:
         """Return a copy in which these files are not to be kept."""
         return replace(self, invalid=self.invalid | (roots & self.roots)) if roots else self
 

@@ -157,7 +157,7 @@ class PublicFiles:
             async with self._sending.hold(self._name_site(request)):
                 await response.prepare(request)
                 await response.write_eof()
-        except (TimeoutError, ConnectionError):
+        except TimeoutError, ConnectionError:
             if request.transport is not None:
                 request.transport.abort()
         self._replicator.downloads.traffic.labels(direction="sent").inc(response.body_length)

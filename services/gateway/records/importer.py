@@ -76,7 +76,7 @@ class Importer:
 
     async def _drain(
         self,
-        queue: "asyncio.Queue[_Pending]",
+        queue: asyncio.Queue[_Pending],
         limit: int,
         write: Callable[[Sequence[_Pending]], Awaitable[None]],
         failure: str,

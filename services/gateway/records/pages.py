@@ -57,7 +57,7 @@ class SignedRecord:
     report: bytes = b""
 
     @classmethod
-    def from_bus(cls, record: Record, time_ms: int) -> "SignedRecord":
+    def from_bus(cls, record: Record, time_ms: int) -> SignedRecord:
         headers = record.headers
         kind = headers.get(Header.TYPE, b"").decode("ascii", errors="replace")
         operator, signature = OperatorId(headers.get(Header.OPERATOR, b"")), headers.get(Header.SIGNATURE, b"")

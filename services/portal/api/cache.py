@@ -2,13 +2,10 @@
 
 import asyncio
 from collections.abc import Callable, Coroutine, Hashable
-from typing import Any, Generic, TypeVar
-
-K = TypeVar("K", bound=Hashable)
-T = TypeVar("T")
+from typing import Any
 
 
-class SingleFlightCache(Generic[K, T]):
+class SingleFlightCache[K: Hashable, T]:
     """Single-flight cache that keeps results until `clear`.
 
     It holds at most `limit` results, because anyone can send any number of different requests.

@@ -162,6 +162,6 @@ async def _send_in_chunks(request: web.Request, content: bytes, name: str) -> we
         async with asyncio.timeout(DOWNLOAD_SECONDS):
             for start in range(0, 0 if request.method == "HEAD" else len(content), CHUNK_BYTES):
                 await response.write(content[start : start + CHUNK_BYTES])
-    except (ConnectionError, TimeoutError):
+    except ConnectionError, TimeoutError:
         response.force_close()
     return response

@@ -1,7 +1,7 @@
 """Reads stored chain events in chain order, leaving out those that a reorg retracted."""
 
 from collections.abc import Callable, Mapping, Sequence
-from typing import Any, TypeVar
+from typing import Any
 
 from sqlalchemy import ColumnElement, RowMapping, select
 from sqlalchemy.ext.asyncio import AsyncConnection
@@ -11,15 +11,13 @@ from services.portal.projection.views import Dated
 from zarathustra.core.events import SigningKeyRotated
 from zarathustra.wire.codec import decode_event
 
-K = TypeVar("K")
-
 
 async def read_events(connection: AsyncConnection, chosen: ColumnElement[bool]) -> Sequence[Dated]:
     """Load the stored chain events that match an SQL condition, in chain order, without those that were reorged."""
     return (await group_events(connection, chosen, lambda _row: None)).get(None, [])
 
 
-async def group_events(
+async def group_events[K](
     connection: AsyncConnection, chosen: ColumnElement[bool], name: Callable[[RowMapping], K]
 ) -> Mapping[K, Sequence[Dated]]:
     """Load the unretracted chain events that match a condition, grouped by the key that `name` gives each row."""

@@ -8,7 +8,7 @@ reads only the events after that block. A snapshot is valid until an event up to
 """
 
 from collections.abc import Callable, Iterable, Mapping, Sequence
-from typing import Any, Final, Generic, NamedTuple, TypeVar
+from typing import Any, Final, NamedTuple
 
 import msgspec
 from sqlalchemy import Column, ColumnElement, and_, bindparam, delete, func, insert, select, tuple_
@@ -22,12 +22,11 @@ from zarathustra.core.types import BlockNumber
 # A subject keeps its snapshots of this many recent blocks, and one older one. A deeper reorg replays its whole history.
 KEPT_BLOCKS: Final = 128
 
-S = TypeVar("S")
 Row = Mapping[str, Any]
 """A row of `facts`."""
 
 
-class Kind(NamedTuple, Generic[S]):
+class Kind[S](NamedTuple):
     """A type of entity that has snapshots, such as projects: its key column, its event types and its reducer."""
 
     column: Column[Any]
@@ -48,7 +47,7 @@ class _Snapshot(NamedTuple):
     document: bytes
 
 
-async def advance(connection: AsyncConnection, kind: Kind[S], changes: Mapping[Any, Sequence[Row]]) -> dict[Any, S]:
+async def advance[S](connection: AsyncConnection, kind: Kind[S], changes: Mapping[Any, Sequence[Row]]) -> dict[Any, S]:
     """Apply new events to the snapshots of projects, operators or accounts, and return their updated states.
 
     `changes` maps the key of each one to its newly inserted event rows.

@@ -93,7 +93,7 @@ class Worker:
         self._settings = ConsumerLoopSettings(group=group, revoke_grace_s=0.2, first_delay_ms=100)
 
     @asynccontextmanager
-    async def running(self) -> AsyncIterator["Worker"]:
+    async def running(self) -> AsyncIterator[Worker]:
         stop = asyncio.Event()
         async with self._producer, self.consumer, asyncio.TaskGroup() as tasks:
             loop = ConsumerLoop(
@@ -313,6 +313,6 @@ def is_running(pid: int) -> bool:
     try:
         os.kill(pid, 0)
         state = Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()[0]
-    except (ProcessLookupError, FileNotFoundError):
+    except ProcessLookupError, FileNotFoundError:
         return False
     return state != "Z"

@@ -14,13 +14,14 @@ from tests.chain.cli.test_free_entry import INIT, WALLET, Network, network, veri
 from tests.kit.notebooks import NOTEBOOKS, Notebook
 from tests.kit.terminal import STEP_SECONDS
 from tests.kit.waiting import until
-from tools.environments import OLDEST_PYTHON, create_environment, list_installed, resolve_lowest
+from tools.environments import create_environment, list_installed, resolve_lowest
 from tools.real_parts import NoPartError, install_python
 from zarathustra.chain.tokens import fetch_token_balance
 
 pytestmark = pytest.mark.slow
 pytest_plugins = ["tests.kit.chain.anvil_fixture"]
 
+OLDEST_PYTHON = "3.12"
 EXTRAS = ("data", "ipfs", "keyring", "solvers", "torch", "train")
 CELL = f"""
 import asyncio, lightgbm, numpy as np, pandas as pd, torch, zarathustra
@@ -45,7 +46,7 @@ asyncio.run(cell())
 @pytest.fixture(scope="module", params=["lowest", *NOTEBOOKS])
 def python(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Path]:
     """The Python of an environment to which pip has added the client, without replacing any package."""
-    notebook = NOTEBOOKS.get(request.param) or Notebook(OLDEST_PYTHON, tuple(resolve_lowest(EXTRAS)))
+    notebook = NOTEBOOKS.get(request.param) or Notebook(OLDEST_PYTHON, tuple(resolve_lowest(OLDEST_PYTHON, EXTRAS)))
     folder = tmp_path_factory.mktemp(request.param)
     try:
         python = create_environment(folder, install_python(notebook.python), notebook.pins)

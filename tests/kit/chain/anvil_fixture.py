@@ -37,7 +37,7 @@ class SharedChain:
     mined_blocks: int = 0
 
     @classmethod
-    async def start(cls, release: Release, folder: Path) -> "SharedChain":
+    async def start(cls, release: Release, folder: Path) -> SharedChain:
         anvil = build_anvil(folder)
         await anvil.start()
         async with HttpRpc([anvil.url]) as rpc:

@@ -91,7 +91,7 @@ class Contest:
     async def add_deadline(self, terms: Terms) -> Terms:
         return replace(terms, deadline=(await fetch_head(self.market.rpc)).timestamp_s + REGISTRATION_SECONDS)
 
-    async def publish(self, terms: Terms = TERMS) -> "Contest":
+    async def publish(self, terms: Terms = TERMS) -> Contest:
         """Publish the competition and certify its baseline as valid."""
         terms = await self.add_deadline(terms)
         project_id = await publish_project(self.owner, self.artefacts, terms, test_set=self.test_set)

@@ -94,7 +94,7 @@ class EventChain:
             raise Retry(Reason.RPC_ERROR, "unknown block")
         return blocks
 
-    async def scan_final(self, first: BlockNumber, last: BlockNumber) -> AsyncGenerator[ScannedSpan, None]:
+    async def scan_final(self, first: BlockNumber, last: BlockNumber) -> AsyncGenerator[ScannedSpan]:
         for start in range(first, last + 1, SPAN_LENGTH):
             blocks = self.blocks[start : min(start + SPAN_LENGTH, last + 1)]
             records = [TimedRecord(event, block.header.timestamp_s) for block in blocks for event in block.events]

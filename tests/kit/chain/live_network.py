@@ -36,7 +36,7 @@ def run_network(url: str, folder: Path) -> Iterator[NetworkFile]:
         thread.join()
 
 
-async def _run(url: str, folder: Path, started: "Future[NetworkFile]", stop: Event) -> None:
+async def _run(url: str, folder: Path, started: Future[NetworkFile], stop: Event) -> None:
     async with serve_store(folder) as store_url, HttpRpc([url]) as rpc:
         record = await deploy_record(rpc)
         market = open_market(rpc, record)

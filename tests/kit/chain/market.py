@@ -267,7 +267,7 @@ class TestMarket:
         return Sealed(index, cid, key, file)
 
     async def win_sealed(
-        self, project_id: ProjectId, model: bytes, verdict: "Verdict | None" = None, *, publishes_key: bool = True
+        self, project_id: ProjectId, model: bytes, verdict: Verdict | None = None, *, publishes_key: bool = True
     ) -> Sealed:
         """Offer a model in a project with an empty queue, certify a win, and publish its key."""
         sealed = await self.commit_and_offer(project_id, model)
@@ -288,7 +288,7 @@ class TestMarket:
             await self.rpc.call("anvil_mine", hex(missing))
         return task
 
-    async def build_certificate(self, task: Task, verdict: "Verdict") -> CertificateIssued:
+    async def build_certificate(self, task: Task, verdict: Verdict) -> CertificateIssued:
         """Build a certificate for `verdict`, proposed by the current performer and signed by all operators."""
         operators = (await self.tasks.fetch_operator_set(task.set_version)).operators
         header = await self.tasks.fetch_seed_header(task.seed_block)
@@ -310,7 +310,7 @@ class TestMarket:
         return self._sign(evaluation, verdict, operators, task.set_version)
 
     def _sign(
-        self, evaluation: Evaluation, verdict: "Verdict", operators: Sequence[Operator], version: SetVersion
+        self, evaluation: Evaluation, verdict: Verdict, operators: Sequence[Operator], version: SetVersion
     ) -> CertificateIssued:
         performer = next(keys for keys in OPERATOR_KEYS if keys.operator_id == evaluation.performer)
         signers = [OPERATOR_KEYS[operator.slot] for operator in operators]
@@ -348,7 +348,7 @@ class TestMarket:
         """Build the `ChainTaskSender` of operator `number`."""
         return ChainTaskSender(self.operators[number], self.deployment, curve=load_backend("fast"))
 
-    async def certify(self, verdict: "Verdict") -> Receipt:
+    async def certify(self, verdict: Verdict) -> Receipt:
         """Settle the open task with a certificate for `verdict`."""
         return await self.post(await self.build_certificate(await self.open_task(), verdict))
 

@@ -119,7 +119,7 @@ def _generate_submissions(random: Random) -> tuple[Submission, ...]:
         gains.sort(reverse=random.random() < 0.3)
     times = sorted(random.choices([HOUR, DAY, REGISTRATION_S - HOUR], k=count))
     entrants = random.choices(range(random.choice([2, count, 1_000])), k=count)
-    return tuple(map(Submission, times, entrants, gains))
+    return tuple(map(Submission, times, entrants, gains, strict=True))
 
 
 def _generate_fault(random: Random, kind: Kind, relayers: int) -> Fault:

@@ -55,7 +55,7 @@ class Genes:
     def pick(self, name: str, options: Sequence[T]) -> T:
         return options[int(len(options) * self.values.setdefault(self.section + name, self.random.random()))]
 
-    def mutate(self) -> "Genes":
+    def mutate(self) -> Genes:
         """Return a copy that will draw a few choices again."""
         dropped = self.random.choices(list(self.values), k=self.random.randint(1, 4))
         return Genes(self.random, {name: value for name, value in self.values.items() if name not in dropped})

@@ -91,7 +91,7 @@ class _Builder:
             count = 3 if op == "Attention" else min(operation.max_inputs, self._draw(2, 3))
             shapes = [first, *[self._choose_partner(op, first, arguments)] * (count - 1)]
             cost = operation.measure(shapes, arguments)
-        except (Invalid, IndexError):  # IndexError: the input has too few dimensions
+        except Invalid, IndexError:  # IndexError: the input has too few dimensions
             return False
         is_small = max(map(prod, (*shapes, cost.shape))) <= family.max_elements and cost.flops <= family.max_flops
         if not is_small or len(self._inputs) + len(shapes) > MAX_INPUTS:

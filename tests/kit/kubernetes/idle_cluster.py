@@ -8,7 +8,6 @@ and Argo CD's controller cannot be told on which address to listen.
 """
 
 import asyncio
-import ctypes
 import json
 import os
 from collections.abc import AsyncIterator, Iterator, Sequence
@@ -33,7 +32,6 @@ NAMESPACE, RELEASE = "default", "net"
 CORE: Final = f"/api/v1/namespaces/{NAMESPACE}"
 PODS: Final = IPv4Network("10.203.0.0/16")
 ADDRESSES: Final = PODS.supernet()  # also those of Services
-CLONE_NEWNET: Final = 0x40000000
 SETUP_JOBS: Final = frozenset({"topics", "founding"})
 WITHOUT_BROKER: Final = frozenset({"kafka", "chain", "store", "evaluator", "relayer-evaluator", "proxy"})
 USERS_OBJECTS: Final = (
@@ -229,14 +227,11 @@ async def run_idle_cluster(directory: Path) -> AsyncIterator[IdleCluster]:
 @contextmanager
 def _enter_private_network() -> Iterator[None]:
     """Move this thread, and the threads and processes that it starts, to a new network namespace."""
-    libc = ctypes.CDLL(None, use_errno=True)  # `os.unshare` needs Python 3.12
     with Path("/proc/thread-self/ns/net").open("rb") as original:
-        if libc.unshare(CLONE_NEWNET):
-            raise OSError(ctypes.get_errno(), "cannot create a network namespace")
+        os.unshare(os.CLONE_NEWNET)
         try:
             run("ip", "link", "set", "lo", "up")
             run("ip", "route", "add", "local", str(ADDRESSES), "dev", "lo")
             yield
         finally:
-            if libc.setns(original.fileno(), CLONE_NEWNET):
-                raise OSError(ctypes.get_errno(), "cannot return to the original network namespace")
+            os.setns(original, os.CLONE_NEWNET)

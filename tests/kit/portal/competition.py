@@ -34,7 +34,7 @@ class PublishedCompetition(BareCompetition):
     """A competition whose files are in the market's store, so that a portal can describe it."""
 
     @classmethod
-    async def create(cls, market: TestMarket, *, has_prize: bool = False, **changes: Any) -> "PublishedCompetition":
+    async def create(cls, market: TestMarket, *, has_prize: bool = False, **changes: Any) -> PublishedCompetition:
         """Publish the project and score its baseline. The competition is not open yet.
 
         With `has_prize`, it has the plain gain and the terms that a guarantee needs.

@@ -23,7 +23,7 @@ class Visitor:
     saved: list[Path] = field(default_factory=list)
 
     @classmethod
-    async def create(cls, tab: Page, site: Site, account: Address, node_url: str, folder: Path) -> "Visitor":
+    async def create(cls, tab: Page, site: Site, account: Address, node_url: str, folder: Path) -> Visitor:
         """Give a tab a wallet with this account, whose transactions the anvil node at `node_url` signs."""
         visitor = cls(tab, Wallet(account, node_url, site.session), site, folder)
         await visitor.wallet.answer({"method": "anvil_impersonateAccount", "params": [f"0x{account.hex()}"]})

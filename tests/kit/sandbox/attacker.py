@@ -33,7 +33,7 @@ def attack(program: str, targets: Mapping[str, Any]) -> str:
     names = {**globals(), **targets, "link": find_link()}
     try:
         exec(program, names)  # noqa: S102  (running hostile programs is what this module is for)
-    except (AttributeError, LookupError, NameError, SyntaxError, TypeError):
+    except AttributeError, LookupError, NameError, SyntaxError, TypeError:
         raise
     except BaseException as error:  # noqa: BLE001  (they may raise anything)
         return f"{type(error).__name__}: {error}"

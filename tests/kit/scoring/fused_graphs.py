@@ -105,7 +105,7 @@ class _Builder:
         window = {"kernel": kernel, "stride": [self._pick(1, 1, 2, 5) for _ in kernel]}
         window |= {side: [self._pick(0, size // 2, size - 1) for size in kernel] for side in ("before", "after")}
         dilation = [self._pick(1, 1, 2, 20) for _ in kernel]
-        spread = {side: [*map(mul, window[side], dilation)] for side in ("before", "after")}
+        spread = {side: [*map(mul, window[side], dilation, strict=False)] for side in ("before", "after")}
         convolution = window | spread | {"dilation": dilation, "in_channels": shape[0], "bias": self._pick(True, False)}
         groups = self._pick(*(count for count in SIZES if shape[0] % count == 0))
         op, states = self._pick(("StatefulLSTM", 2), ("StatefulGRU", 1))

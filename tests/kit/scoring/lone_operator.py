@@ -50,4 +50,4 @@ def vote(theirs, ours):
 if __name__ == "__main__":
     given, proposed = pickle.load(sys.stdin.buffer)  # noqa: S301
     own = asyncio.run(propose(given))
-    pickle.dump((own, list(map(vote, proposed, own))), sys.stdout.buffer)
+    pickle.dump((own, list(map(vote, proposed, own, strict=True))), sys.stdout.buffer)

@@ -97,7 +97,7 @@ class Lifetime:
     name: str
     is_over: bool = False
     requests: int = 0  # number of RPC calls
-    _consumers: "list[CrashableConsumer]" = field(default_factory=list)
+    _consumers: list[CrashableConsumer] = field(default_factory=list)
     standing: asyncio.Event = field(default_factory=asyncio.Event)  # set while frozen or after exit
     _running: asyncio.Event = field(default_factory=asyncio.Event)
 
@@ -161,7 +161,7 @@ class CrashableProducer:
         self._inner = inner
         self._lifetime = lifetime
 
-    async def __aenter__(self) -> "CrashableProducer":
+    async def __aenter__(self) -> CrashableProducer:
         await self._inner.__aenter__()
         return self
 
@@ -191,7 +191,7 @@ class CrashableConsumer:
         self._is_open = False
         self._is_evicted = False
 
-    async def __aenter__(self) -> "CrashableConsumer":
+    async def __aenter__(self) -> CrashableConsumer:
         await self._inner.__aenter__()
         self._is_open = True
         return self
@@ -291,7 +291,7 @@ class CrashableRpc(Rpc):
 class Peers:
     """The operators' stores, and the files that nobody else serves."""
 
-    stores: "list[OperatorStore]" = field(default_factory=list)
+    stores: list[OperatorStore] = field(default_factory=list)
     withheld: set[Cid] = field(default_factory=set)
 
     def serve(self, cid: Cid | str) -> bool:

@@ -72,7 +72,7 @@ PATIENCE_BLOCKS: Final = 80  # the timeout of a wait; twice what the longest tes
 class Service:
     """A simnet service that a test can start, stop, kill and restart."""
 
-    def __init__(self, name: str, net: "Simnet", run: "RunService") -> None:
+    def __init__(self, name: str, net: Simnet, run: RunService) -> None:
         self.name = name
         self.ailments = Ailments()
         self._net = net

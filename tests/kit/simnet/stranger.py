@@ -53,7 +53,7 @@ class Bill:
     others_gas: int
     requests: int
 
-    def compute_harm(self, undisturbed: "Bill") -> int:
+    def compute_harm(self, undisturbed: Bill) -> int:
         """Return the honest parties' extra cost compared with a run without an attack, in gas."""
         more_requests = self.requests - undisturbed.requests
         return max(0, self.others_gas - undisturbed.others_gas) + REQUEST_GAS * max(0, more_requests)

@@ -27,7 +27,7 @@ async def hostile_server(behave: Behaviour) -> AsyncIterator[HostileServer]:
         try:
             hostile.requests.append((await reader.readuntil(b"\r\n\r\n")).decode())
             await behave(hostile, writer)
-        except (OSError, asyncio.IncompleteReadError):
+        except OSError, asyncio.IncompleteReadError:
             pass  # the client went away, as it should
         finally:
             writer.close()

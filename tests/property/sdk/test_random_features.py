@@ -21,7 +21,7 @@ def judge(seed: int) -> str:
     (source, code), x = write_function(seed), draw_unseen(seed)
     try:
         expected = run_in_pandas(code, x)
-    except (ArithmeticError, AttributeError, TypeError, ValueError):
+    except ArithmeticError, AttributeError, TypeError, ValueError:
         return "fails in pandas"
     try:
         found, columns = compute(code, x, [name for name in TABLE if name in source])

@@ -211,7 +211,7 @@ async def test_operator_on_an_untested_python_abstains_only_from_packages(scorer
 
 async def test_check_notices_another_result_on_a_second_python(scorer, tmp_path, monkeypatch):
     """This Python plays the other one, which packed code tells apart by a flag that only `score_on` sets."""
-    minor = 13 if sys.version_info.minor == 14 else 14
+    minor = 13
     (tmp_path / f"python3.{minor}").write_text(f'#!/bin/sh\nexec {sys.executable} "$@"\n')
     (tmp_path / f"python3.{minor}").chmod(0o755)
     monkeypatch.setenv("PATH", str(tmp_path))

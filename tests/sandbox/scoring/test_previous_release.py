@@ -72,6 +72,6 @@ def test_releases_approve_each_others_results(tmp_path):
     requests = WITH_GOAL + PUBLISHED
     new, old, old_votes = propose_and_vote(requests, tmp_path)
 
-    assert old_votes == list(map(lone_operator.vote, old, new)) == [Answer.APPROVE] * len(requests)
+    assert old_votes == list(map(lone_operator.vote, old, new, strict=True)) == [Answer.APPROVE] * len(requests)
     with_goal = [*3 * [Code.VALID], Code.INVALID]
     assert [one.scores.code for one in old] == with_goal + 3 * [Code.VALID] + 3 * [Code.EVALUATOR_FAILED]

@@ -54,7 +54,7 @@ def add_text(rows: Any) -> Any:
 class ShopMeans(TransformerMixin, BaseEstimator):
     """A transformer as people write them. It does not record the columns that it was fitted on."""
 
-    def fit(self, rows: Any, target: Any) -> "ShopMeans":
+    def fit(self, rows: Any, target: Any) -> ShopMeans:
         self.means_ = pd.Series(target, rows.index).groupby(rows["shop"]).mean()
         return self
 

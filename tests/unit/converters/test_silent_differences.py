@@ -196,7 +196,7 @@ def test_lookup_of_known_texts_gets_no_warning() -> None:
 
 
 class Districts(BaseEstimator):
-    def fit(self, rows: Any, _: Any) -> "Districts":
+    def fit(self, rows: Any, _: Any) -> Districts:
         self.labels_ = {"shop": LabelEncoder().fit(rows.shop)}
         self.clusters_ = KMeans(4, n_init=1, random_state=0).fit(rows[["price", "units"]])
         return self

@@ -39,7 +39,7 @@ class Replica:
     def is_working(self) -> bool:
         return self.begun > self.ended
 
-    def start(self, work: Work | None = None) -> "asyncio.Task[None]":
+    def start(self, work: Work | None = None) -> asyncio.Task[None]:
         self.running = asyncio.create_task(self.candidate.run("poster", work or self.work))
         return self.running
 

@@ -18,10 +18,10 @@ from zarathustra.signing.keys import BlsSecretKey
 class CountingSum:
     """Fake weighted sum of signatures that counts verifications instead of computing pairings."""
 
-    backend: "CountingBls"
+    backend: CountingBls
     bad: int
 
-    def __sub__(self, part: "CountingSum") -> "CountingSum":
+    def __sub__(self, part: CountingSum) -> CountingSum:
         return CountingSum(self.backend, self.bad - part.bad)
 
     def is_signed(self, _digest: Digest) -> bool:

@@ -15,7 +15,7 @@ GATE = ["make test", "make prepare", "make test-rest"]
 def run_ci(folder: Path, *options: str, user: int = 0, ci: str = "true", failing: str = "") -> tuple[int, list[str]]:
     """Return the script's exit status and the commands that it ran. Those that match the pattern `failing` fail."""
     record = f'line="${{0##*/}} $*"; echo "$line" >> log; case "$line" in {failing or "none"}) exit 1;; esac'
-    programs = {"id": f"echo {user}", "dirname": "echo tools", "chromium": "", "python3": ""}
+    programs = {"id": f"echo {user}", "dirname": "echo tools", "chromium": "", "python3.14": ""}
     for name, body in (programs | dict.fromkeys(("sudo", "apt-get", "make", "nice"), record)).items():
         (folder / name).write_text(f"#!/bin/sh\n{body}\n")
         (folder / name).chmod(0o755)

@@ -6,6 +6,7 @@ import sys
 
 import pytest
 
+from tools.machine import Needs, find_problems
 from tools.paths import ROOT
 
 NO_OPENMP = "load = ctypes.CDLL; ctypes.CDLL = lambda name, **more: load(name and 'missing.so', **more)"
@@ -19,7 +20,7 @@ FULL_DISK = "usage = shutil.disk_usage('.'); shutil.disk_usage = lambda _: usage
         ("platform.machine = lambda: 'aarch64'", ["need x86-64"]),
         ("platform.libc_ver = lambda: ('glibc', '2.31')", ["glibc 2.35, but this system has 2.31"]),
         ("platform.libc_ver = lambda: ('', '')", ["glibc 2.35, but this system has none"]),
-        ("sys.version_info = (3, 10, 0)", ["PYTHON=python3"]),
+        ("sys.version_info = (3, 13, 0)", ["PYTHON=python3"]),
         ("sys.version_info = (3, 15, 0)", ["PYTHON=python3"]),
         (f"sys.modules['ensurepip'] = None; {NO_OPENMP}; {FULL_DISK}", ["python3-venv", "libgomp1", "2.0 GB of free"]),
     ],
@@ -35,3 +36,12 @@ def test_prepare_names_every_missing_requirement_and_writes_nothing(machine, cau
     assert (done.returncode, done.stderr[:8]) == (1, "prepare:")
     assert [cause for cause in causes if cause not in done.stderr] == []
     assert [path.name for path in tmp_path.iterdir()] == ["tools"]
+
+
+def test_environment_of_another_python_is_reported(tmp_path):
+    needs = Needs(disk_gb=0, creates_venv=False, runs_checks=False)
+    (tmp_path / ".venv/lib/python3.11").mkdir(parents=True)
+    assert "another version of Python" in " ".join(find_problems(tmp_path, needs))
+
+    (tmp_path / ".venv/lib/python3.14").mkdir()
+    assert list(find_problems(tmp_path, needs)) == []

@@ -3,7 +3,7 @@
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field, fields
 from pathlib import Path
-from typing import Any, Final, TypeVar, get_type_hints
+from typing import Any, Final, get_type_hints
 
 from zarathustra.chain.deployments.addresses import format_address, parse_address
 from zarathustra.core.config_files import decode_text, parse_toml
@@ -16,8 +16,6 @@ DAY_S: Final = 24 * 3_600
 MAX_SLASH_BPS: Final = Bps(2_000)  # for conflicting votes and overturned verdicts; both caps match `Settings.sol`
 MAX_REJECTION_BPS: Final = Bps(500)
 EIGENLAYER_TABLE: Final = "eigenlayer"  # see `restaking.deploy`; the deployment file does not record it
-
-T = TypeVar("T")
 
 
 @dataclass(frozen=True)
@@ -123,7 +121,7 @@ def load_parameters(path: Path) -> DeploymentParameters:
     return load_toml(path, parse_parameters)
 
 
-def load_toml(path: Path, parse: Callable[[Mapping[str, Any]], T]) -> T:
+def load_toml[T](path: Path, parse: Callable[[Mapping[str, Any]], T]) -> T:
     """Read a TOML parameters file and pass it to `parse`. Raises Invalid(BAD_SETTING) on OSError or ValueError."""
     try:
         return parse(parse_toml(decode_text(path.read_bytes())))

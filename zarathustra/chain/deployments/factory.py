@@ -9,7 +9,7 @@ from collections.abc import Awaitable, Callable, Sequence, Sized
 from dataclasses import dataclass, replace
 from functools import cached_property, partial
 from itertools import accumulate
-from typing import Final, TypeVar
+from typing import Final
 
 from zarathustra.chain import abi
 from zarathustra.chain.abi import Contract, encode_arguments, encode_call, load_abi
@@ -33,8 +33,6 @@ MAX_CONFLICTS: Final = 3
 # The contracts are already paid for when we read them back, so retry while a node lags or restarts.
 READ_ATTEMPTS: Final = 30
 READ_PAUSE_S: Final = 1.0
-
-T = TypeVar("T")
 
 
 @dataclass(frozen=True)
@@ -205,7 +203,7 @@ def _build_view(progress: Progress, function: str) -> ViewCall:
     return ViewCall(Contract(load_abi(abi.DEPLOYMENT_FACTORY), progress.factory.address), function)
 
 
-async def insist(read: Callable[[], Awaitable[T]], *, pause_s: float = READ_PAUSE_S) -> T:
+async def insist[T](read: Callable[[], Awaitable[T]], *, pause_s: float = READ_PAUSE_S) -> T:
     """Call `read`, retrying on Retry up to READ_ATTEMPTS times. The last attempt's error propagates."""
     for _ in range(READ_ATTEMPTS - 1):
         try:

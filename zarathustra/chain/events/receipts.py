@@ -34,17 +34,14 @@ async def fetch_logs_in_receipts(rpc: Rpc, log_filter: LogFilter, block_hash: Bl
             log for receipt in _validate_items_of_block(answer, block_hash) for log in parse_items(receipt, "logs")
         )
 
+    def parse_logs(answer: Any) -> tuple[Log, ...]:
+        return parse_and_check_bloom(_validate_items_of_block(answer, block_hash))
+
     name = format_data(block_hash)
-    found: tuple[Log, ...]
     try:
-        found = await rpc.call("eth_getBlockReceipts", name, parse=parse_receipts)
+        return await rpc.call("eth_getBlockReceipts", name, parse=parse_receipts)
     except Refused:
-        found = await rpc.call(
-            "eth_getLogs",
-            {"blockHash": name},
-            parse=lambda answer: parse_and_check_bloom(_validate_items_of_block(answer, block_hash)),
-        )
-    return found
+        return await rpc.call("eth_getLogs", {"blockHash": name}, parse=parse_logs)
 
 
 def _validate_items_of_block(answer: Any, block_hash: BlockHash) -> list[Any]:

@@ -3,7 +3,7 @@
 from collections import Counter
 from collections.abc import AsyncIterator, Collection, Iterable, Sequence
 from itertools import dropwhile, takewhile
-from typing import Final, NamedTuple, TypeVar
+from typing import Final, NamedTuple
 
 from zarathustra.chain import abi
 from zarathustra.chain.abi import Contract, decode_fact, decode_fact_of
@@ -51,7 +51,6 @@ OF_ACCOUNT: Final = ("Credited", "Withdrawn")
 CLAIMS: Final = ("FeesClaimed", "FeesClaimedIn")  # in the first market, and in a later one
 GRANTS: Final = ("KeyAwaited", "RewardWithheld", "RewardPaid")
 
-F = TypeVar("F")
 Grant = KeyAwaited | RewardWithheld | RewardPaid
 
 
@@ -316,7 +315,7 @@ class EventSearch:
         return decode_fact(contract.abi.events[log.topics[0]], log.topics, log.data)
 
 
-def _decode_as(fact_class: type[F], contract: Contract, log: Log) -> F:
+def _decode_as[F](fact_class: type[F], contract: Contract, log: Log) -> F:
     return decode_fact_of(fact_class, contract.abi.events[log.topics[0]], log.topics, log.data)
 
 

@@ -6,7 +6,7 @@ from eth_account import Account
 from eth_keys.backends.base import BaseECCBackend
 from eth_keys.datatypes import PrivateKey, PublicKey, Signature
 
-from zarathustra.signing import secp256k1
+from zarathustra.core import secp256k1
 
 
 class ConstantTimeBackend(BaseECCBackend):

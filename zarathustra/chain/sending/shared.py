@@ -10,12 +10,10 @@ import asyncio
 from collections.abc import Awaitable, Callable, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
-from typing import Generic, NamedTuple, TypeVar
+from typing import NamedTuple
 
 from zarathustra.chain.port import Receipt
 from zarathustra.core.errors import Invalid, ZarathustraError
-
-T = TypeVar("T")
 
 
 class _Sent(NamedTuple):
@@ -26,7 +24,7 @@ class _Sent(NamedTuple):
 
 
 @dataclass
-class _Batch(Generic[T]):
+class _Batch[T]:
     """Items that share one transaction. `sending` is its task, which starts once the batch is closed."""
 
     items: list[T] = field(default_factory=list)
@@ -34,7 +32,7 @@ class _Batch(Generic[T]):
     sending: asyncio.Task[_Sent] | None = None
 
 
-class SharedSender(Generic[T]):
+class SharedSender[T]:
     """Merges items that are submitted concurrently into one transaction. Safe for concurrent use."""
 
     def __init__(

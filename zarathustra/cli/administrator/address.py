@@ -2,7 +2,7 @@
 
 import re
 from collections.abc import Callable, Mapping
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 import click
 from yarl import URL
@@ -18,8 +18,6 @@ from zarathustra.sdk.administration.server_address import (
 )
 from zarathustra.store.endpoints import is_loopback
 
-Command = TypeVar("Command", bound=Callable[..., Any])
-
 ADDRESS_OPTIONS: Final = ("certificate", "certificate_key", "proxies", "port")
 _ADDRESS: Final = re.compile(r"(?:(https?)://)?((?:[a-z0-9][a-z0-9-]*\.)*[a-z0-9][a-z0-9-]*)(?::([1-9]\d{0,4}))?/?")
 _NOT_IN_PUBLIC_DNS: Final = re.compile(r"[^.]+|.*\.(\d+|local|lan|internal|home|corp|arpa)")
@@ -28,7 +26,7 @@ MAX_PORT: Final = 65_535
 SERVICE_NAMES: Final = frozenset({*start.SERVICES, "broker", "relayer-evaluator", "prometheus", "alert-sender"})
 
 
-def address_options(command: Command) -> Command:
+def address_options[Command: Callable[..., Any]](command: Command) -> Command:
     """Add the options that `build_address` reads."""
     options = (
         click.option("--certificate", type=FILE, help="Your own TLS certificate, followed by its chain, in PEM."),

@@ -1,7 +1,7 @@
 """`zarathustra admin admit`, `pause`, `resolve` and the other commands that send a single privileged call."""
 
 from collections.abc import Awaitable, Callable
-from typing import Any, TypeVar
+from typing import Any
 
 import click
 
@@ -22,8 +22,6 @@ from zarathustra.sdk.administration.calls import (
 )
 from zarathustra.sdk.network.config import NetworkFile
 
-T = TypeVar("T")
-
 
 def call_options(command: F) -> F:
     """Add the options shared by commands that send a call: the network, the account, --execute and --json."""
@@ -33,12 +31,12 @@ def call_options(command: F) -> F:
     return execute(owner_options(command))
 
 
-def read_verified(network: NetworkFile, work: Callable[[Rpc], Awaitable[T]]) -> T:
+def read_verified[T](network: NetworkFile, work: Callable[[Rpc], Awaitable[T]]) -> T:
     """Verify the contracts against the network file, then run the async callback `work` with the RPC connection."""
     return run_with(open_verified_rpc(network), work)
 
 
-def administrate(network: NetworkFile, account: Account, work: Callable[[Administrator], Awaitable[T]]) -> T:
+def administrate[T](network: NetworkFile, account: Account, work: Callable[[Administrator], Awaitable[T]]) -> T:
     """Unlock the account, and run the async callback `work` with an administrator's connection that signs with it."""
     return run_with(open_administrator(network, account.unlock()), work)
 

@@ -2,7 +2,7 @@
 
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 import click
 
@@ -42,13 +42,10 @@ from zarathustra.sdk.operators.joining import Costs, add_restaking, fetch_costs,
 from zarathustra.sdk.operators.key_folder import KeyFolder
 from zarathustra.sdk.operators.restaking import Restaking, fetch_restaking, refresh_stale_backings, restake
 
-T = TypeVar("T")
-
-
 operator_argument = click.argument("operator", type=OPERATOR)
 
 
-def run_with_account(work: Callable[[Client], Awaitable[T]], *, network: NetworkFile, account: Account) -> T:
+def run_with_account[T](work: Callable[[Client], Awaitable[T]], *, network: NetworkFile, account: Account) -> T:
     """Verify the contracts, so that stake cannot go to a wrong address, then run the async callback `work`."""
 
     async def verify_and_run(client: Client) -> T:

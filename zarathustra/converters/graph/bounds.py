@@ -7,14 +7,12 @@ node's shape, so most of them are single numbers.
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from functools import reduce
 from itertools import product
-from typing import Any, Final, NamedTuple, TypeVar
+from typing import Any, Final, NamedTuple
 
 import numpy as np
 
 from zarathustra.converters.graph.arithmetic import FLUSH_LIMIT
 from zarathustra.converters.graph.builder import POSITION, Array, Node
-
-T = TypeVar("T")
 
 MOVES: Final = ("Reshape", "Flatten", "Transpose", "Expand", "Slice", "Gather", "Concat")
 MAX_KNOWN_ELEMENTS: Final = 2**24  # of a lookup of constant keys, which is otherwise bounded by its whole table
@@ -50,7 +48,7 @@ UNBOUNDED: Final = between(-np.inf, np.inf)
 INPUT_BOUNDS: Final = {"bool": between(0, 1), "int64": between(-(2**24), 2**24), "float32": UNBOUNDED}
 
 
-def propagate(
+def propagate[T](
     nodes: Sequence[Node], given: Mapping[Node, T], rule: Callable[[Node, list[T]], T]
 ) -> Iterator[tuple[Node, T]]:
     """Yield `rule(node, its sources' results)` for sorted nodes, or the given result. Results are freed early."""

@@ -4,7 +4,7 @@ import copy
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
 from functools import reduce
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 import numpy as np
 
@@ -39,10 +39,9 @@ from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 
 Step = Callable[[Any, Frame, Columns], Frame]
-Found = TypeVar("Found")
 
 
-def find_by_class(table: Mapping[str, Found], model: Any) -> Found:
+def find_by_class[Found](table: Mapping[str, Found], model: Any) -> Found:
     """Look up a model's class, or its nearest scikit-learn base class, in a table of converters.
 
     Raises Invalid(UNKNOWN_OP) with the class name if there is no entry.

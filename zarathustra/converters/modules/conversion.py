@@ -3,7 +3,7 @@
 import json
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager, contextmanager, suppress
-from typing import Any, Final, NamedTuple, TypeVar
+from typing import Any, Final, NamedTuple
 
 import numpy as np
 import torch
@@ -54,8 +54,6 @@ from zarathustra.formats.architecture import (
     parse_architecture,
 )
 from zarathustra.formats.module_state import PARAMETER, StateTensor
-
-T = TypeVar("T")
 
 MAX_INTEGER: Final = 2**24  # float32 holds all integers up to here
 
@@ -208,7 +206,7 @@ def _write_graph(
     return document, stored
 
 
-def _number(letter: str, tensors: Sequence[T]) -> dict[str, T]:
+def _number[T](letter: str, tensors: Sequence[T]) -> dict[str, T]:
     return {f"{letter}{number}" if len(tensors) > 1 else letter: one for number, one in enumerate(tensors)}
 
 

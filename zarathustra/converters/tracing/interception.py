@@ -131,10 +131,11 @@ class _Table(Wrapper):
     def get(self, key: Any, default: Any = None) -> Any:
         if has_proxy(key) and not has_proxy(default):
             return call("cell.look_up", self._real.get, key, default)
-        return self[key] if key in self else default  # noqa: SIM401
+        return self[key] if key in self else default
 
     def __iter__(self) -> Iterator[Any]:
-        return iter(self._real)
+        items: Iterator[Any] = iter(self._real)
+        return items
 
     def __len__(self) -> int:
         return len(self._real)

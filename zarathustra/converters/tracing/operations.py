@@ -4,7 +4,7 @@ import operator
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import replace
 from functools import partial, reduce
-from typing import Any, Final
+from typing import Any, Final, cast
 
 import numpy as np
 import pandas as pd
@@ -172,7 +172,7 @@ def _compare(real: Real, *operands: Any) -> Choice:
         return _compare(
             real, build_number(difference, np.dtype(np.float32), has_same_bits=x.has_same_bits and y.has_same_bits), 0.0
         )
-    number = a if isinstance(a, Number) else b
+    number = a if isinstance(a, Number) else cast("Number", b)
     constant: Any = b if number is a else a
     constant = np.nan if constant is None or isinstance(constant, str) else constant  # it equals no number
     is_rounded = not is_wide(number.dtype) and not isinstance(constant, np.float64)  # numpy's rule for Python's floats
@@ -262,7 +262,8 @@ def astype(symbol: Symbol, wanted: Any) -> Symbol:
     dtype = pd.api.types.pandas_dtype(wanted)
     if isinstance(dtype, pd.CategoricalDtype):
         return to_categorical(symbol, dtype)
-    match symbol := get_origin(symbol):
+    symbol = cast("Symbol", get_origin(symbol))
+    match symbol:
         case Choice():
             return tabulate(lambda x: x.astype(wanted), symbol)
         case Moment() if dtype != np.dtype(object):

@@ -2,7 +2,7 @@
 
 import operator
 import sys
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from functools import partial
 from inspect import signature
 from typing import Any, Final, TypeVar
@@ -189,9 +189,9 @@ class Proxy:
         return len(self._pin()) if block.is_cell else len(block.symbols) if block.is_single else ROWS
 
     def __iter__(self) -> Iterator[Any]:
-        if not is_user_code(sys._getframe(1)) and (self._block.is_flat or self._block.is_array):
-            return iter(self._pin())
-        return iter(call("iterate", self))
+        is_pinned = not is_user_code(sys._getframe(1)) and (self._block.is_flat or self._block.is_array)
+        items: Iterable[Any] = self._pin() if is_pinned else call("iterate", self)
+        return iter(items)
 
     def __contains__(self, item: Any) -> bool:
         if self._block.is_cell:

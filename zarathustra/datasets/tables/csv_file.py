@@ -153,8 +153,7 @@ def _check_quotes(content: bytes, sheet: Sheet) -> bytes:
     whole_cell = rb'"[^"]*+(?:""[^"]*+)*+"(?= *(?:[%b\r\n]|\Z))' % delimiter
     first_words = rb'"[^"\r\n]*+(?:""[^"\r\n]*+)*+"'  # as in: "Jaws" review
     quoted = _cut_after_last_quote(content)
-    # Without the empty alternative, Python before 3.11.5 consumes part of a repetition that fails.
-    valid = re.match(rb'(?:[^"]*+(?:%b|%b|%b)|)*+[^"]*+' % (inside_cell, whole_cell, first_words), quoted)
+    valid = re.match(rb'(?:[^"]*+(?:%b|%b|%b))*+[^"]*+' % (inside_cell, whole_cell, first_words), quoted)
     if valid is not None and valid.end() < len(quoted):
         raise _unclosed_quote_error(len(_LINE_END.findall(content, 0, valid.end())) + 1)
     return content

@@ -36,7 +36,8 @@ class RandomStream:
 
     def random(self, size: Size, /) -> NDArray[np.float64]:
         bits: NDArray[Any] = self._bits.random_raw(prod(size)) >> np.uint64(11)  # a float64 holds 53 bits
-        return (bits * 2.0**-53).reshape(size)
+        fractions: NDArray[np.float64] = bits * 2.0**-53
+        return fractions.reshape(size)
 
     def integers(self, low: int, high: int, size: Size, /, *, endpoint: bool = False) -> NDArray[np.int64]:
         # The product is less than its second factor, even when it is rounded.

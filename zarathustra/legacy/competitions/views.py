@@ -32,7 +32,8 @@ async def emulate_view(
 ) -> tuple[object, ...]:
     """Return the decoded results that a missing view would have. `arguments` are those after the project."""
     match function, *arguments:
-        case "claimOf", author, commitment, payer:  # an entry has at most one claim
+        case "claimOf", _, _, _:  # an entry has at most one claim
+            author, commitment, payer = arguments
             number = (await reader.fetch_entry(project_id, author, commitment)).number
             return (number if number and (await reader.fetch_claim(project_id, number)).payer == payer else 0,)
         case "payerOf", number:

@@ -2,15 +2,12 @@
 
 import asyncio
 from collections.abc import AsyncIterator, Awaitable, Callable
-from typing import TypeVar
 
 from aiohttp import ClientPayloadError, web
 from aiohttp.http_exceptions import HttpProcessingError
 
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
-
-T = TypeVar("T")
 
 STATUSES = {
     Reason.OVERSIZE: 413,
@@ -45,7 +42,7 @@ async def iter_body(
         yield piece
 
 
-async def read_within(seconds: float, read: Callable[[], Awaitable[T]]) -> T:
+async def read_within[T](seconds: float, read: Callable[[], Awaitable[T]]) -> T:
     """Await `read` with a timeout. Raises Invalid(INCOMPLETE_REQUEST) on a timeout, disconnect or malformed body."""
     try:
         async with asyncio.timeout(seconds):

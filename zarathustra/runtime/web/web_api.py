@@ -8,7 +8,7 @@ body ─▶ parse ─▶ another one running? ─▶ handle ─▶ 200 {"data": 
 import asyncio
 from collections.abc import Awaitable, Callable, Iterable
 from dataclasses import dataclass
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 from aiohttp import web
 
@@ -16,8 +16,6 @@ from zarathustra.core.errors import Invalid, Retry
 from zarathustra.runtime.http import MAX_BODY_BYTES, serve_http
 from zarathustra.runtime.lifecycle import Runtime
 from zarathustra.runtime.web.body import find_status, read_within
-
-T = TypeVar("T")
 
 BODY_SECONDS: Final = 5.0
 RETRY_AFTER_SECONDS: Final = 12  # the next block may bring what is missing
@@ -32,7 +30,7 @@ class Reply:
     message: str = ""
 
 
-def build_route(path: str, parse: Callable[[bytes], T], answer: Callable[[T], Awaitable[Reply]]) -> web.RouteDef:
+def build_route[T](path: str, parse: Callable[[bytes], T], answer: Callable[[T], Awaitable[Reply]]) -> web.RouteDef:
     """Build a WebAPI POST route. `parse` may raise Invalid (400), and `answer` Invalid (409) or Retry (503)."""
     answering = asyncio.Lock()
 

@@ -9,7 +9,7 @@ from collections.abc import Callable, Hashable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from functools import partial
 from itertools import accumulate
-from typing import Generic, TypeAlias, TypeVar
+from typing import TypeAlias, TypeVar
 
 import numpy as np
 
@@ -27,7 +27,7 @@ class Move:
 
 
 @dataclass(frozen=True)
-class Placement(Generic[Key]):
+class Placement[Key: Hashable]:
     """The moves that precede a step, and the offsets of the step's buffers after them."""
 
     moves: Sequence[Move]
@@ -68,7 +68,7 @@ def allocate_aligned(count: int) -> Array:
     return memory[start : start + count]
 
 
-def place_buffers(steps: Sequence[Mapping[Key, int]]) -> tuple[list[Placement[Key]], int]:
+def place_buffers[Key: Hashable](steps: Sequence[Mapping[Key, int]]) -> tuple[list[Placement[Key]], int]:
     """Place buffers that live from the first step that names them to the last. Also return the arena's size.
 
     Between two compactions, at least half of the peak is allocated. So an element is moved at most twice on average.
@@ -95,7 +95,9 @@ def place_buffers(steps: Sequence[Mapping[Key, int]]) -> tuple[list[Placement[Ke
     return placements, total
 
 
-def _measure_peak(steps: Sequence[Mapping[Key, int]], sizes: Mapping[Key, int], last_use: Mapping[Key, int]) -> int:
+def _measure_peak[Key: Hashable](
+    steps: Sequence[Mapping[Key, int]], sizes: Mapping[Key, int], last_use: Mapping[Key, int]
+) -> int:
     first_use = {key: number for number, step in reversed([*enumerate(steps)]) for key in step}
     changes = [0] * (len(steps) + 1)
     for key, size in sizes.items():
@@ -104,7 +106,7 @@ def _measure_peak(steps: Sequence[Mapping[Key, int]], sizes: Mapping[Key, int], 
     return max(accumulate(changes))
 
 
-def _find_hole(live: Sequence[tuple[int, int, Key]], size: int) -> tuple[int, int]:
+def _find_hole[Key: Hashable](live: Sequence[tuple[int, int, Key]], size: int) -> tuple[int, int]:
     """Return the index and the offset of the first hole of this size, which may be the end."""
     end = 0
     for index, (start, stop, _) in enumerate(live):
@@ -114,7 +116,7 @@ def _find_hole(live: Sequence[tuple[int, int, Key]], size: int) -> tuple[int, in
     return len(live), end
 
 
-def _compact(live: list[tuple[int, int, Key]]) -> Iterator[Move]:
+def _compact[Key: Hashable](live: list[tuple[int, int, Key]]) -> Iterator[Move]:
     """Close all holes in `live`, and yield one move for each run of adjacent buffers."""
     runs: dict[int, list[int]] = {}  # the start and stop of the buffers that move by each distance
     end = 0

@@ -208,12 +208,13 @@ def _translate_lookup(layer: Layer, load: LoadConstant, x: Instruction) -> Instr
     return result
 
 
-TRANSLATORS: Final[Mapping[str, Callable[..., Instruction]]] = {
-    **dict.fromkeys((*ACTIVATIONS, "Div", "Clip", "LeakyReLU", "FillNaN", "Where"), _translate_function),
-    **dict.fromkeys(("Exp", "Log", "Sqrt", "Reciprocal", "Round"), _translate_function),
-    **dict.fromkeys(COMBINATIONS, _translate_combination),
-    **dict.fromkeys(("BatchNorm1d", "BatchNorm2d"), _translate_batch_norm),
+FUNCTIONS: Final = ("Div", "Clip", "LeakyReLU", "FillNaN", "Where", "Exp", "Log", "Sqrt", "Reciprocal", "Round")
+TRANSLATORS: Final[dict[str, Callable[..., Instruction]]] = {
+    "BatchNorm1d": _translate_batch_norm,
+    "BatchNorm2d": _translate_batch_norm,
     "Affine": _translate_affine,
     "PosEmbedding": _translate_position_embedding,
     "Lookup": _translate_lookup,
 }
+TRANSLATORS.update(dict.fromkeys((*ACTIVATIONS, *FUNCTIONS), _translate_function))
+TRANSLATORS.update(dict.fromkeys(COMBINATIONS, _translate_combination))

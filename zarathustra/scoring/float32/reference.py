@@ -89,7 +89,7 @@ class Kernels:
         """Apply LayerNorm to each row, or RMSNorm if it is not centered."""
         count = np.float32(rows.shape[1])
         deviations = rows - flush(add_up(rows) / count) if is_centered else rows
-        scale = 1 / np.sqrt(add_up(deviations * deviations) / count + np.float32(epsilon))
+        scale: NDArray[Any] = 1 / np.sqrt(add_up(deviations * deviations) / count + np.float32(epsilon))
         return flush(fma(flush(deviations * scale), weight, bias))
 
     def softmax(self, rows: Array) -> Array:

@@ -19,10 +19,10 @@ from zarathustra.formats.versions import has_packages
 from zarathustra.scoring.evaluation import Score
 from zarathustra.scoring.jobs import ScoringJob
 
-# The minor versions in `locks`, for every supported Python. The extra `services` allows none above them.
-TESTED_VERSIONS: Final[Mapping[str, tuple[str, ...]]] = {"numpy": ("2.4",), "scipy": ("1.17", "1.18")}
+# The extra `services` allows no later versions. NumPy 2.6 lacks `row_stack` and the cross product of 2-vectors.
+TESTED_VERSIONS: Final[Mapping[str, tuple[str, ...]]] = {"numpy": ("2.4",), "scipy": ("1.18",)}
 # A project's packages are frozen, and often branch on the interpreter, so they could score otherwise on a later one.
-TESTED_PYTHONS: Final = ("cpython 3.11", "cpython 3.12", "cpython 3.13", "cpython 3.14")
+TESTED_PYTHONS: Final = ("cpython 3.12", "cpython 3.13", "cpython 3.14")
 PYTHON: Final = f"{sys.implementation.name} {sys.version_info.major}.{sys.version_info.minor}"
 # Failures of a round that come without a `detail` from the owner's code.
 UNEXPLAINED_FAILURES: Final = frozenset({Reason.CRASH, Reason.MEMORY, Reason.TIMEOUT, Reason.UNSTABLE})

@@ -103,7 +103,7 @@ class Connection:
         return self._key
 
 
-def run_sync(work: Coroutine[Any, Any, T]) -> T:
+def run_sync[T](work: Coroutine[Any, Any, T]) -> T:
     """Run a coroutine that pays nothing, even in a notebook. Ctrl-C stops it."""
     with _default_torch_modes():
         return run_interruptibly(work)

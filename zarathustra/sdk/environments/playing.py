@@ -11,13 +11,12 @@ from contextlib import ExitStack, closing, suppress
 from copy import deepcopy
 from dataclasses import dataclass, field
 from itertools import islice
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 import numpy as np
 
 from zarathustra.scoring.owner_code.arrays import Array
 
-T = TypeVar("T")
 Act = Callable[[Any, np.random.Generator], Any]  # a policy: returns the action for one observation
 
 SUMMARY_SIZE: Final = 16  # a larger observation is recorded as this many weighted sums
@@ -145,7 +144,7 @@ def _flatten(observation: Any) -> Array:
     return np.asarray(observation, np.float32).ravel()
 
 
-def take_within(seconds: float, items: Iterable[T], at_least: int) -> Iterator[T]:
+def take_within[T](seconds: float, items: Iterable[T], at_least: int) -> Iterator[T]:
     """Yield items until their consumer has used this much CPU time."""
     started = time.thread_time()
     for taken, item in enumerate(items):

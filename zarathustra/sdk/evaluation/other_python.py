@@ -43,8 +43,7 @@ async def check_other_python(job: ScoringJob, first: ModelRun, tolerance: Micro)
         return ()
     objection = Objection(
         f"On {command}, {differing} of {len(first.scores)} rounds get another score, so operators with different "
-        "versions of Python would disagree, and your tasks may not settle. One cause is the built-in `sum`, which "
-        "rounds floats otherwise since Python 3.12: use `np.sum` or `math.fsum`."
+        "versions of Python would disagree, and your tasks may not settle. Remove code that depends on the version."
     )
     return (objection,)
 

@@ -3,7 +3,7 @@
 import time
 from collections.abc import Awaitable, Callable
 from contextlib import suppress
-from typing import Final, Generic, TypeVar
+from typing import Final
 
 from zarathustra.chain.calls import build_header_call, fetch_head
 from zarathustra.chain.nodes.rpc import Rpc
@@ -17,10 +17,8 @@ SAMPLE_BLOCKS: Final = 4  # each must fit the slots, because a single pause on a
 FIRST_CHECK_SECONDS: Final = 0.5  # a wait that ends at once needs no check
 CHECK_SECONDS: Final = 120.0
 
-T = TypeVar("T")
 
-
-class OncePerBlock(Generic[T]):
+class OncePerBlock[T]:
     """Wraps a chain read, and repeats its last result until the next slot's block is due.
 
     Errors are not repeated. On a chain without Ethereum's slots, every call reads the chain.

@@ -5,7 +5,7 @@ RPC outages are retried indefinitely. Use `asyncio.timeout` to limit a wait.
 
 import asyncio
 from collections.abc import AsyncIterator, Awaitable, Callable
-from typing import Final, TypeVar
+from typing import Final
 
 from zarathustra.chain.calls import fetch_head
 from zarathustra.core.errors import Retry
@@ -16,8 +16,6 @@ from zarathustra.sdk.network.pacing import OncePerBlock
 from zarathustra.telemetry.user_warnings import warn_user
 
 POLL_SECONDS: Final = 1.0
-
-T = TypeVar("T")
 
 
 async def wait_for_project_open(reader: Reader, project_id: ProjectId) -> Project:
@@ -48,7 +46,7 @@ async def wait_for_time(reader: Reader, timestamp_s: int) -> None:
     await _poll_until(fetch, lambda head: head.timestamp_s >= timestamp_s)
 
 
-async def poll(fetch: Callable[[], Awaitable[T]]) -> AsyncIterator[T | Retry]:
+async def poll[T](fetch: Callable[[], Awaitable[T]]) -> AsyncIterator[T | Retry]:
     """Call `fetch` at a fixed interval forever, and yield each result or `Retry` error."""
     while True:
         try:
@@ -58,7 +56,7 @@ async def poll(fetch: Callable[[], Awaitable[T]]) -> AsyncIterator[T | Retry]:
         await asyncio.sleep(POLL_SECONDS)
 
 
-async def _poll_until(fetch: Callable[[], Awaitable[T]], is_done: Callable[[T], bool]) -> T:
+async def _poll_until[T](fetch: Callable[[], Awaitable[T]], is_done: Callable[[T], bool]) -> T:
     answers = poll(fetch)
     is_answered = True
     while True:

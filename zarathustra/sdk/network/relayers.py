@@ -3,7 +3,6 @@
 import asyncio
 from collections.abc import Awaitable, Callable, Iterable, Sequence
 from contextlib import suppress
-from typing import TypeVar
 
 from zarathustra.core.errors import Invalid, Retry, ZarathustraError
 from zarathustra.core.reasons import Reason
@@ -12,8 +11,6 @@ from zarathustra.relaying.client import RelayedAccount, RelayerClient
 from zarathustra.relaying.responses import RelayerInfo
 from zarathustra.sdk.network.client import Client
 from zarathustra.sdk.network.config import Network
-
-T = TypeVar("T")
 
 
 def list_relayers(network: Network, *, first: str = "") -> list[RelayerClient]:
@@ -32,7 +29,7 @@ async def sign_in(client: Client, relayer: RelayerClient) -> RelayedAccount:
     return await relayer.sign_in(client.address, client.sign)
 
 
-async def try_relayers(relayers: Sequence[RelayerClient], request: Callable[[RelayerClient], Awaitable[T]]) -> T:
+async def try_relayers[T](relayers: Sequence[RelayerClient], request: Callable[[RelayerClient], Awaitable[T]]) -> T:
     """Send a request to each relayer in turn, and return the first result.
 
     If all fail, this raises a temporary error if there was one, because that relayer may still accept the request.
@@ -46,7 +43,7 @@ async def try_relayers(relayers: Sequence[RelayerClient], request: Callable[[Rel
     raise choose_error(errors)
 
 
-async def ask_relayers(
+async def ask_relayers[T](
     relayers: Sequence[RelayerClient], request: Callable[[RelayerClient], Awaitable[T]]
 ) -> tuple[list[T], dict[str, ZarathustraError]]:
     """Send a request to all relayers at once. Return the results, and the errors by URL, in the relayers' order."""

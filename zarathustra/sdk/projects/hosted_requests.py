@@ -8,7 +8,7 @@ from contextlib import asynccontextmanager
 from dataclasses import dataclass, field
 from http import HTTPStatus
 from math import ceil
-from typing import Final, TypeVar
+from typing import Final
 
 from aiohttp import ClientConnectorError, ClientHttpProxyError, ClientResponse, ClientSSLError, ConnectionTimeoutError
 from yarl import URL
@@ -33,8 +33,6 @@ from zarathustra.system.private_authority import build_user_context
 from zarathustra.system.proxies import Proxy, UnusableProxyError, find_proxy
 from zarathustra.system.retry_after import parse_retry_after
 from zarathustra.telemetry.user_warnings import warn_user
-
-T = TypeVar("T")
 
 USER_AGENT: Final = f"zarathustra/{VERSION}"
 MIN_BYTES: Final = 64 << 10  # in each stall period; otherwise a host could hold a command by sending single bytes
@@ -187,7 +185,7 @@ async def open_host_client(network: Network, stall_seconds: float) -> AsyncItera
         yield HostClient(linked, redirected, proxied, guard, stall_seconds)
 
 
-async def retry(
+async def retry[T](
     attempt: Callable[[], Awaitable[T]], stall_seconds: float, has_advanced: Callable[[], bool] = lambda: False
 ) -> T:
     """Repeat a transfer with the HTTP client's backoff, and raise its last Retry if it has stopped advancing.

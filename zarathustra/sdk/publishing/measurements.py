@@ -100,7 +100,8 @@ def forget_measurements(project: LocalProject) -> None:
 
 def _parse_preflight(fields: dict[str, Any]) -> Preflight:
     values: dict[str, Any] = {name: tuple(one) if isinstance(one, list) else one for name, one in fields.items()}
-    return Preflight(**values | {"advice": Advice(**fields["advice"])})
+    values["advice"] = Advice(**fields["advice"])
+    return Preflight(**values)
 
 
 def _name_record(project: LocalProject) -> str:

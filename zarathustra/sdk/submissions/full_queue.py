@@ -3,7 +3,7 @@
 import asyncio
 from collections.abc import Awaitable, Callable
 from math import inf
-from typing import Final, TypeVar
+from typing import Final
 
 from zarathustra.core.errors import Invalid
 from zarathustra.core.project import ProjectStatus
@@ -25,10 +25,8 @@ ACCOUNT_LIMIT: Final = (
 )
 WAITING: Final = Notice("queue", "full; waiting for a free slot. No bond is paid until then, so it is safe to stop")
 
-T = TypeVar("T")
 
-
-async def join_queue(
+async def join_queue[T](
     reader: Reader, project_id: ProjectId, submit: Callable[[], Awaitable[T]], notify: Notify, *, seconds: float = 0
 ) -> T:
     """Call `submit`. If the queue is full, call it again whenever a slot is free, for up to `seconds`.

@@ -3,7 +3,7 @@
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
-from typing import Final, TypeVar
+from typing import Final
 
 from zarathustra.chain.events.search import EventSearch
 from zarathustra.chain.market import BASELINE_INDEX
@@ -34,8 +34,6 @@ from zarathustra.sdk.projects.winners import find_winner
 from zarathustra.sdk.submissions.retrying import Notice, log_notice
 
 WIDENING: Final = 8  # the factor by which the search for a commit grows
-
-F = TypeVar("F")
 
 
 @dataclass(frozen=True)
@@ -234,7 +232,7 @@ async def _find_events(
         blocks *= WIDENING
 
 
-def _find_last_event(seen: Sequence[Seen], kind: type[F]) -> F | None:
+def _find_last_event[F](seen: Sequence[Seen], kind: type[F]) -> F | None:
     return next((one.fact for one in reversed(seen) if isinstance(one.fact, kind)), None)
 
 

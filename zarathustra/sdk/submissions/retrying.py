@@ -4,7 +4,7 @@ import asyncio
 from collections.abc import Awaitable, Callable, Mapping
 from dataclasses import dataclass, field
 from math import inf
-from typing import Final, TypeVar
+from typing import Final
 
 from zarathustra.core.errors import Invalid, ZarathustraError
 from zarathustra.sdk.network.polling import POLL_SECONDS
@@ -12,8 +12,6 @@ from zarathustra.telemetry.log import get_logger
 from zarathustra.telemetry.status_line import clear_status_line
 
 PERMANENT_REVERTS: Final = frozenset({"RevealTooLate", "WrongCommitment", "NotContributor", "BadSignature"})
-
-T = TypeVar("T")
 
 
 @dataclass(frozen=True)
@@ -64,7 +62,7 @@ def can_never_reveal(error: ZarathustraError) -> bool:
     return error.details.get("error") in PERMANENT_REVERTS
 
 
-async def retry(
+async def retry[T](
     attempt: Callable[[], Awaitable[T]],
     notify: Notify = log_notice,
     *,

@@ -8,7 +8,7 @@ from contextlib import closing
 from math import inf
 from os import PathLike
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 import numpy as np
 from torch import nn
@@ -29,8 +29,6 @@ from zarathustra.sdk.projects.folder import ARCHITECTURE, BASE, CHAMPION, INITIA
 from zarathustra.sdk.projects.folder import DATA as DATA_FILE
 from zarathustra.sdk.projects.pulled_folder import restore_champion_records
 
-ModuleT = TypeVar("ModuleT")
-
 
 def load_module(folder: str | PathLike[str]) -> nn.Module:
     """Return a project's champion as a trainable torch module that runs none of the owner's code.
@@ -50,7 +48,7 @@ def load_module(folder: str | PathLike[str]) -> nn.Module:
     return to_torch(*_read_model(folder))
 
 
-def load_champion(module: ModuleT, folder: str | PathLike[str], *, force: bool = False) -> ModuleT:
+def load_champion[ModuleT](module: ModuleT, folder: str | PathLike[str], *, force: bool = False) -> ModuleT:
     """Load a project's champion into an instance of the owner's class, and return it in evaluation mode.
 
     This also restores the fixed tensors, such as random buffers, which a submission must not change.

@@ -2,7 +2,7 @@
 
 from os import PathLike
 from pathlib import Path
-from typing import Any, Final
+from typing import Any, Final, cast
 
 import numpy as np
 
@@ -92,7 +92,7 @@ class OpenFolder:
         if evaluator.data is not None:
             return dict(evaluator.data.tensors)
         rounds = list(map(evaluator.open_task(self._architecture.inputs, SEED, MIN_ROUNDS), range(MIN_ROUNDS)))
-        return {name: np.concatenate([samples[name] for samples in rounds]) for name in rounds[0]}
+        return {name: cast("Any", np.concatenate([samples[name] for samples in rounds])) for name in rounds[0]}
 
     def _convert_model(self, model: Any, fitted_on: Any = None, *, force: bool = False) -> bytes:
         return import_model(

@@ -7,7 +7,7 @@ from collections import Counter
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from functools import cache, lru_cache
-from typing import Any, Final, NamedTuple, TypeVar
+from typing import Any, Final, NamedTuple
 
 import msgspec
 from sqlalchemy import (
@@ -96,8 +96,6 @@ MAX_KEPT: Final = 1_000
 MAX_ROWS: Final = 20_000  # rows in a CSV export, which each request holds in memory
 PUBLISHED: Final = "published"  # the alias of the metadata that a project was created with
 VERDICTS: Final = (events.TaskSubmitted.__name__, events.TaskRejected.__name__)
-
-T = TypeVar("T")
 
 
 @dataclass(frozen=True)
@@ -608,7 +606,7 @@ async def _count_by(connection: AsyncConnection, column: Column[str], *chosen: C
     return {row[0]: row[1] for row in rows}
 
 
-def cut(found: Sequence[T], part: Part, name: Callable[[T], str]) -> Page[T]:
+def cut[T](found: Sequence[T], part: Part, name: Callable[[T], str]) -> Page[T]:
     """Build a page from up to `limit + 1` items. The extra item only shows that there is a next page."""
     items = tuple(found[: part.limit])
     return Page(items, name(items[-1]) if len(found) > part.limit else None)

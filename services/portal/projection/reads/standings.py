@@ -3,7 +3,7 @@
 from collections.abc import Sequence
 from dataclasses import replace
 from functools import lru_cache
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 import msgspec
 from sqlalchemy import select
@@ -19,8 +19,6 @@ from zarathustra.chain.deployments.addresses import format_address
 from zarathustra.core.events import EntrantJoined
 from zarathustra.relaying.ranking import rank_board
 from zarathustra.relaying.responses import Board, Evidence, Ranking
-
-T = TypeVar("T")
 
 BOARD_PATH: Final = "projects/{}/leaderboard"
 HISTORY_PATH: Final = "projects/{}/history"
@@ -90,7 +88,7 @@ async def _count_valid_entries(connection: AsyncConnection, project_id: int) -> 
     return {account: count for account, count in counts.items() if account not in revoked}
 
 
-def paginate(rows: Sequence[T], part: Part) -> Page[T]:
+def paginate[T](rows: Sequence[T], part: Part) -> Page[T]:
     """Return one page of a list whose cursor is an offset. Raises Invalid(BAD_ARGUMENT)."""
     start = get_offset(part)
     end = start + part.limit

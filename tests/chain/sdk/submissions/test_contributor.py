@@ -78,7 +78,7 @@ class Scene:
     outside: Outside = field(default_factory=Outside)
 
     @classmethod
-    async def open(cls, market: TestMarket) -> "Scene":
+    async def open(cls, market: TestMarket) -> Scene:
         project_id, client = await publish(market, ONE_REWARD), open_account(market, ACCOUNTS[CONTRIBUTOR])
         rival, ticket = [await create_ticket(client, project_id, cid) for cid in (compute_cid(b"rival"), CID)]
         await reveal(client, rival, await commit(client, rival))

@@ -48,7 +48,7 @@ class Watch:
     watcher: CompetitionWatcher
 
     @classmethod
-    def start(cls, market: TestMarket) -> "Watch":
+    def start(cls, market: TestMarket) -> Watch:
         return cls(market, CompetitionWatcher(market.rpc, market.deployment, market.task_sender(KEEPER).holdout))
 
     async def find_due(self) -> list[HoldoutCall]:

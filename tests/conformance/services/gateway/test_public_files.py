@@ -45,7 +45,7 @@ class Port:
         return self.store.add(data).cid
 
     @asynccontextmanager
-    async def open(self, *, download_bytes: int = 1 << 30, traffic_bytes: int = 1 << 30) -> AsyncIterator["Port"]:
+    async def open(self, *, download_bytes: int = 1 << 30, traffic_bytes: int = 1 << 30) -> AsyncIterator[Port]:
         self.catalog = catalog = FakeCatalog()
         catalog.change(catalog.open(self.store.add(ARCHIVED)), ended_at=1)
         catalog.open(MemoryBlocks().add(LOST))

@@ -276,7 +276,7 @@ async def test_no_page_calls_predictions_a_model(scene: Scene, is_over: bool) ->
 async def test_pages_fit_the_screen_and_are_accessible(scene: Scene, width: int, is_over: bool) -> None:
     """Screenshots are saved in the test's temporary folder."""
     names = ("Ada Lovelace", "W" * 32, "Søren 数据科学家")
-    scene.relayer.responses["names"] = Names(tuple(map(sign_name, KEYS, names)))
+    scene.relayer.responses["names"] = Names(tuple(map(sign_name, KEYS, names, strict=False)))
     scene.relayer.responses["teams"] = TEAMS
     if is_over:
         scene.finish()

@@ -285,7 +285,7 @@ class StoreProcess:
         self._root = root
         self.url = ""
 
-    async def __aenter__(self) -> "StoreProcess":
+    async def __aenter__(self) -> StoreProcess:
         self._process = await start_process(self._root)
         assert self._process.stderr is not None
         async with asyncio.timeout(30):

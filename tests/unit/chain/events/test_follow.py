@@ -200,7 +200,7 @@ class SlowChain(EventChain):
 
     is_quick, is_left = False, False
 
-    async def scan_final(self, first: BlockNumber, last: BlockNumber) -> AsyncGenerator[ScannedSpan, None]:
+    async def scan_final(self, first: BlockNumber, last: BlockNumber) -> AsyncGenerator[ScannedSpan]:
         try:
             async for span in super().scan_final(first, last):
                 yield span

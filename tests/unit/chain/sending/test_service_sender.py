@@ -46,7 +46,7 @@ def play(scenario: Callable[[Node, ServiceSender], Awaitable[None]], *, base_gwe
     simulate(asyncio.wait_for(scenario(node, open_sender(node)), 600))  # simulated seconds
 
 
-async def leave_pending(node: Node, sender: ServiceSender, transaction: Transaction = FIRST) -> "asyncio.Task[Mined]":
+async def leave_pending(node: Node, sender: ServiceSender, transaction: Transaction = FIRST) -> asyncio.Task[Mined]:
     node.is_mining = False
     sending = asyncio.create_task(sender.send(transaction))
     await asyncio.sleep(0.5)

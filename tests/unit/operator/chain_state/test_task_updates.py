@@ -44,10 +44,10 @@ class Scene:
     reader: CountingReader
     moves: TaskUpdates
 
-    def wait(self, task_id: TaskId = TASK, *, until: int = FAR) -> "asyncio.Task[None]":
+    def wait(self, task_id: TaskId = TASK, *, until: int = FAR) -> asyncio.Task[None]:
         return asyncio.create_task(self.moves.wait(task_id, after=self.driver.clock.head, until=until))
 
-    async def wait_settled(self, task_id: TaskId = TASK, *, until: int = FAR) -> "asyncio.Task[None]":
+    async def wait_settled(self, task_id: TaskId = TASK, *, until: int = FAR) -> asyncio.Task[None]:
         """Start waiting for a task after the first poll, which only records the head and reports no changes."""
         await self.let_look()
         waiting = self.wait(task_id, until=until)

@@ -87,7 +87,9 @@ def test_sound_with_too_long_an_axis_is_refused_by_name(tmp_path):
 
 def test_script_runs_again_beside_a_test_set_that_stores_int16_as_int32(tmp_path, monkeypatch):
     monkeypatch.setattr(SizeLimit, "fit", lambda _, sample, *__: narrow_types(sample))  # as if it exceeded 64 MiB
-    train, test = (rows | {"x": (1_000 * rows["x"]).astype(np.int16)} for rows in map(build_rows, (40, 500), (0, 1)))
+    train, test = (
+        rows | {"x": (1_000 * rows["x"]).astype(np.int16)} for rows in map(build_rows, (40, 500), (0, 1), strict=False)
+    )
     arguments = {"data": train, "test": test, "call": lambda model, x: model(x / 1_000)}
     rows = load(create(tmp_path / "p", **arguments).test_set)
     assert rows["x"].dtype == np.int16

@@ -49,7 +49,7 @@ class Kafka:
     unfetched: int = 0  # unfetched records per partition
     diary: list[str] = field(default_factory=list)
     stored: dict[bytes, bytes | None] = field(default_factory=dict)  # the changelog's latest value per key
-    records: "asyncio.Queue[Message]" = field(default_factory=asyncio.Queue)
+    records: asyncio.Queue[Message] = field(default_factory=asyncio.Queue)
     owned: set[int] = field(default_factory=lambda: {HOME})
     answers: asyncio.Event = field(default_factory=asyncio.Event)
 
@@ -88,7 +88,7 @@ class Kafka:
         await self.answers.wait()
         self.diary.append("flushed")
 
-    def noack(self) -> "Kafka":
+    def noack(self) -> Kafka:
         return self
 
     async def events(self) -> AsyncIterator[Any]:

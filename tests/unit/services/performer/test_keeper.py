@@ -52,7 +52,7 @@ class Site:
     sender: FakeSender
     metrics: Metrics
     stop: asyncio.Event
-    running: "asyncio.Task[None]"
+    running: asyncio.Task[None]
 
 
 class Scene:

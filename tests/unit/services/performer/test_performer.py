@@ -90,7 +90,7 @@ class Scene:
     files: MemoryStore
     artefacts: ArtefactStore
     evaluator: ModelEvaluator
-    running: list["asyncio.Task[Any]"] = field(default_factory=list)
+    running: list[asyncio.Task[Any]] = field(default_factory=list)
     noted_fees: list[Wei] = field(default_factory=list)
 
     def open_site(
@@ -133,7 +133,7 @@ class Scene:
         )
         return Site(keys, Performer(ports, metrics, places), metrics, node, producer, pinned)
 
-    def start(self, work: Coroutine[Any, Any, Any]) -> "asyncio.Task[Any]":
+    def start(self, work: Coroutine[Any, Any, Any]) -> asyncio.Task[Any]:
         """Run `work` in the background until it finishes or the test ends."""
         self.running.append(asyncio.create_task(work))
         return self.running[-1]

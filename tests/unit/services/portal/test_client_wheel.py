@@ -58,7 +58,7 @@ def test_wheel_and_its_extras_accept_the_versions_of_a_notebook(notebook):
 
 
 @pytest.mark.slow  # needs PyPI
-@pytest.mark.parametrize("python", ["3.11", "3.12", "3.13", "3.14"])
+@pytest.mark.parametrize("python", ["3.12", "3.13", "3.14"])
 def test_every_dependency_has_a_wheel_for_every_platform(tmp_path, python):
     (wheel := tmp_path / WHEEL_PATH.rpartition("/")[2]).write_bytes(build_wheel())
     for platform in PLATFORMS:

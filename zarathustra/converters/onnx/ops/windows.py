@@ -104,7 +104,8 @@ def convert_convolution(
     **options: Any,
 ) -> Value:
     require(weight.ndim in (3, 4), "only one or two spatial dimensions are supported")
-    layer = _Convolution(weight, bias, group, read_windows(x, **options | {"kernel_shape": weight.shape[2:]}))
+    options["kernel_shape"] = weight.shape[2:]
+    layer = _Convolution(weight, bias, group, read_windows(x, **options))
     if "Conv" in ops:
         x, layer = _absorb_padding(x, layer)
     trimmed = _trim(layer, x.shape[2:]) if any(one.dilation > 1 for one in layer.windows) else layer
@@ -205,7 +206,8 @@ def convert_transposed_convolution(
     **options: Any,
 ) -> Value:
     require(weight.ndim in (3, 4), "only one or two spatial dimensions are supported")
-    windows = read_windows(x, **options | {"kernel_shape": weight.shape[2:]})
+    options["kernel_shape"] = weight.shape[2:]
+    windows = read_windows(x, **options)
     op = f"ConvTranspose{len(windows)}d"
     if square := _describe_square(op, [replace(one, before=0, after=0) for one in windows]):
         channels = {"in_channels": x.shape[1], "out_channels": weight.shape[1] * group, "groups": group}

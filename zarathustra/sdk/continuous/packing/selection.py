@@ -129,7 +129,7 @@ class Selection:
             try:
                 ast.parse(self._files[path], feature_version=SYNTAX)
             except SyntaxError as error:
-                why = f"{path}, line {error.lineno}, is not Python 3.11, which some operators use: {error.msg}"
+                why = f"{path}, line {error.lineno}, is not Python 3.11, the syntax of published tests: {error.msg}"
                 raise Invalid(Reason.BAD_EVALUATOR, why) from error
 
     def attach(self, data: bytes, precompile: Sequence[str] = ()) -> bytes:

@@ -6,7 +6,7 @@ from collections.abc import Callable, Coroutine, Iterable, Mapping, Sequence
 from dataclasses import replace
 from functools import wraps
 from itertools import combinations, count
-from typing import Any, ParamSpec
+from typing import Any
 
 import pytest
 
@@ -35,11 +35,10 @@ from zarathustra.gateways.client import Response
 from zarathustra.store.memory import MemoryStore
 from zarathustra.store.unixfs import compute_cid
 
-P = ParamSpec("P")
 INSTANT_S = 0.001  # simulated time advances only when all work is done
 
 
-def simulated(test: Callable[P, Coroutine[Any, Any, None]]) -> Callable[P, None]:
+def simulated[**P](test: Callable[P, Coroutine[Any, Any, None]]) -> Callable[P, None]:
     @wraps(test)
     def run(*args: P.args, **kwargs: P.kwargs) -> None:
         simulate(test(*args, **kwargs))

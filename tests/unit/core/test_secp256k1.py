@@ -5,7 +5,7 @@ import random
 import pytest
 from eth_keys.datatypes import PrivateKey
 
-from zarathustra.signing import secp256k1
+from zarathustra.core import secp256k1
 
 
 @pytest.mark.parametrize("seed", range(8))

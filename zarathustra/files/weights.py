@@ -61,6 +61,10 @@ MAX_INDEX_BYTES: Final = 1024 * 1024  # the index file of a sharded model
 PARTS_OF_ATTENTION: Final = ("qkv", "projection")  # the only tensors whose names have two parts
 ADVICE: Final = "save only the weights: torch.save(model.state_dict(), 'model.pt')"
 NOT_TENSORS: Final = f"the file holds more than tensors, such as a whole module, or is damaged; {ADVICE}"
+PLAIN_PICKLE: Final = (
+    "the file is a plain pickle, as from `pickle.dump` or PyTorch before 1.6, which cannot be read safely; if you "
+    f"trust it, load it yourself, and {ADVICE}"
+)
 MAPPINGS: Final = (".defaultdict", ".AttributeDict")  # mapping classes of Python and Lightning
 LAYER_TENSOR: Final = re.compile(r"(^|[._])(weight|bias|running_mean|running_var)(_[a-z0-9_]+)?$")
 
@@ -279,7 +283,7 @@ def _read_tensors(content: bytes, read_part: ReadPart) -> Mapping[str, Any]:
             raise Invalid(Reason.BAD_HEADER, "found a zip archive: unpack it, and name the model in it")
         return _load_torch(content)
     if content.startswith(b"\x80"):
-        return _load_torch(content)
+        raise Invalid(Reason.BAD_HEADER, PLAIN_PICKLE)
     if b'"weight_map"' in content[:MAX_INDEX_BYTES]:
         return _read_shards(content, read_part)
     raise Invalid(Reason.BAD_HEADER, f"found {describe_content(content)}, expected a model; {ADVICE}")
@@ -304,8 +308,7 @@ def _load_torch(content: bytes) -> Mapping[str, Any]:
         why = f"reading this file needs torch: {build_install_hint('evaluation')}"
         raise Invalid(Reason.NO_TORCH, why) from error
     try:
-        is_archive = content.startswith(b"PK")  # torch cannot list the classes in its old format
-        foreign = torch.serialization.get_unsafe_globals_in_checkpoint(BytesIO(content)) if is_archive else []
+        foreign = torch.serialization.get_unsafe_globals_in_checkpoint(BytesIO(content))
         stand_ins: list[Any] = [
             (_skip_mapping if name.endswith(MAPPINGS) else _SkippedObject, name) for name in foreign
         ]

@@ -60,7 +60,6 @@ def save_in_parts(path: Path) -> None:
     "save",
     [
         lambda path: torch.save(STATE, path),
-        lambda path: torch.save(STATE, path, _use_new_zipfile_serialization=False),
         lambda path: torch.save({"epoch": 3, "model_state_dict": wrap("module."), "loss": torch.tensor(0.5)}, path),
         lambda path: torch.save({"state_dict": wrap("model."), "hyper_parameters": {"lr": 0.1}}, path),
         lambda path: np.savez(path, **{name: values.numpy() for name, values in STATE.items()}),
@@ -69,7 +68,7 @@ def save_in_parts(path: Path) -> None:
         lambda path: safetensors.torch.save_model(MODULE, str(path)),
         save_in_parts,
     ],
-    ids=["torch", "old torch", "checkpoint", "lightning", "numpy", "packed numpy", "compiled", "save_model", "parts"],
+    ids=["torch", "checkpoint", "lightning", "numpy", "packed numpy", "compiled", "save_model", "parts"],
 )
 def test_every_save_format_loads_as_the_same_model(tmp_path: Path, save: Save) -> None:
     path = tmp_path / "model.npz"  # NumPy would append .npz to any other name
@@ -156,3 +155,9 @@ def test_dotted_names_are_mapped_to_node_ids() -> None:
     tensors = {name: np.zeros(spec.shape, np.float32) for name, spec in parsed.tensors.items()}
     theirs = {name.replace("net_", "net."): values for name, values in tensors.items()}
     assert parse_parameters(fit_parameters(encode_model(theirs), parsed), parsed.tensors).keys() == tensors.keys()
+
+
+def test_format_of_torch_before_1_6_is_refused_with_its_cause(tmp_path: Path) -> None:
+    torch.save(STATE, tmp_path / "model.pt", _use_new_zipfile_serialization=False)
+    with pytest.raises(Invalid, match=r"plain pickle.*PyTorch before 1\.6"):
+        read_parameters(tmp_path / "model.pt")

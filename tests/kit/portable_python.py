@@ -33,6 +33,7 @@ sys.modules.update(dict.fromkeys("aiokafka ipfshttpclient py_arkworks_bls12381 p
 if "torch" not in MISSING:
     import torch, torch._dynamo  # this build needs Linux
 del os.fdatasync, os.sched_getaffinity
+os.process_cpu_count = os.cpu_count
 if PLATFORM == "win32":
     sys.modules.update(dict.fromkeys("fcntl grp pwd resource termios".split()))
     for name in "O_DIRECTORY fchmod fork geteuid getuid killpg pread pwrite statvfs".split():

@@ -32,7 +32,7 @@ PORTABLE = {
     "make_hard_link": "os.link(victim, f'{folder}/link-{os.getpid()}')",
     "make_pipe_file": "os.mkfifo(f'{folder}/pipe-{os.getpid()}')",
     "write_shared_memory_file": "p = f'/dev/shm/hostile-{os.getpid()}'; open(p, 'w').close(); os.remove(p)",
-    "make_memory_file": "os.memfd_create('x')",
+    "make_memory_file": "syscall(319, b'x', 0)",
     "open_terminal": "os.open('/dev/null', os.O_RDWR)",
     "map_file": "mmap.mmap(os.open(secret, os.O_RDONLY), 0, prot=mmap.PROT_READ)",
     "map_program": "mmap.mmap(os.open('/bin/true', os.O_RDONLY), 4096, mmap.MAP_PRIVATE, mmap.PROT_EXEC)",

@@ -261,7 +261,7 @@ async def test_report_names_the_failing_line_of_owner_code(scorer: Scorer) -> No
     result = await evaluate(scorer.score, request, await scorer.start())
     assert (result.code, result.reason) == (Code.EVALUATOR_FAILED, Reason.EVALUATOR_ERROR)
     report = json.loads(conclude(result, task_id=TaskId(bytes(32)), input_hash=bytes(32)).report)
-    assert report["detail"] == "line 2: ZeroDivisionError: float division by zero"
+    assert report["detail"] == "line 2: ZeroDivisionError: division by zero"
 
     swapped = replace(request, champion=request.challenger, challenger=request.champion)
     result = await evaluate(scorer.score, swapped, await scorer.start())

@@ -39,9 +39,10 @@ async def fetch_logs_in_receipts(rpc: Rpc, log_filter: LogFilter, block_hash: Bl
 
     name = format_data(block_hash)
     try:
-        return await rpc.call("eth_getBlockReceipts", name, parse=parse_receipts)
+        found = await rpc.call("eth_getBlockReceipts", name, parse=parse_receipts)
     except Refused:
-        return await rpc.call("eth_getLogs", {"blockHash": name}, parse=parse_logs)
+        found = await rpc.call("eth_getLogs", {"blockHash": name}, parse=parse_logs)
+    return tuple(found)
 
 
 def _validate_items_of_block(answer: Any, block_hash: BlockHash) -> list[Any]:

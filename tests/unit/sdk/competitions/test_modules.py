@@ -102,7 +102,8 @@ def test_rows_that_number_the_classes_differently_are_refused(tmp_path, build):
 
 
 def test_scripted_module_is_refused_by_both_kinds_of_project(tmp_path):
-    module, evaluator = torch.jit.script(nn.Linear(6, 3)), tmp_path / "evaluator.py"
+    scripted = torch.jit.ScriptModule()  # what `torch.jit.script` returns before PyTorch 2.16
+    module, evaluator = nn.Sequential(nn.Linear(6, 3), scripted), tmp_path / "evaluator.py"
     evaluator.write_text("def evaluate(model, rng):\n    return model(rng.normal(size=(64, 6))) ** 2\n")
     with pytest.raises(Invalid, match="compiled with TorchScript"):
         create(tmp_path / "p", module=module)

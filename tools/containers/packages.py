@@ -12,6 +12,7 @@ from tools.paths import ROOT
 WORK: Final = Path(os.environ.get("CONTAINERS_DIR") or ROOT / ".cache" / "containers").resolve()
 NODE_ROOT: Final = WORK / "node"  # the node's root file system
 BASE_ROOT: Final = WORK / "base"  # the root file system of all stand-in images
+BASE_PYTHON: Final = Path("/opt/python")  # in those images
 PROGRAMS: Final = WORK / "programs" / "bin"
 WHEELS: Final = WORK / "wheels"
 
@@ -28,10 +29,12 @@ def fetch_packages() -> None:
     """Install the node's system, the base of the images, the programs, and the packages that the Dockerfile needs."""
     (WORK / "debs").mkdir(parents=True, exist_ok=True)
     _bootstrap_debian("trixie", NODE_PACKAGES, NODE_ROOT)
-    _bootstrap_debian("bookworm", "python3-venv,netbase", BASE_ROOT)
+    _bootstrap_debian("bookworm", "ca-certificates,netbase,tzdata", BASE_ROOT)
+    if not (python := BASE_ROOT / BASE_PYTHON.relative_to("/")).exists():  # Debian's own is too old
+        version = (ROOT / ".python-version").read_text(encoding="utf-8").strip()
+        _install_conda(python, f"--relocate-prefix={BASE_PYTHON}", "--always-copy", f"python={version}")
     if not (PROGRAMS / "caddy").exists():
-        channel = ("--channel=conda-forge", "--override-channels")
-        run("micromamba", "create", "--yes", "--quiet", f"--prefix={PROGRAMS.parent}", *channel, *CONDA_PACKAGES)
+        _install_conda(PROGRAMS.parent, *CONDA_PACKAGES)
     # The virtual environment has no pip.
     download = (Path(sys.base_prefix, "bin", "python3"), "-m", "pip", "download", "--quiet", f"--dest={WHEELS}")
     locks = [f"--requirement={ROOT}/locks/{name}.txt" for name in ("runtime", "compiler")]
@@ -44,6 +47,11 @@ def fetch_packages() -> None:
 def run(*command: str | Path, stdin: str = "") -> str:
     """Run a command and return its output. Raises CalledProcessError; the command's errors go to our stderr."""
     return subprocess.run(command, input=stdin, stdout=subprocess.PIPE, text=True, check=True).stdout
+
+
+def _install_conda(prefix: Path, *arguments: str) -> None:
+    channel = ("--channel=conda-forge", "--override-channels")
+    run("micromamba", "create", "--yes", "--quiet", f"--prefix={prefix}", *channel, *arguments)
 
 
 def _bootstrap_debian(release: str, packages: str, root: Path) -> None:

@@ -4,17 +4,21 @@ import os
 import subprocess
 import sys
 from pathlib import Path
+from tempfile import TemporaryDirectory
 from typing import Final
 
 from tools.manual.programs import fill_npm_cache
 from tools.paths import ROOT
+from tools.real_parts import install_python
 
 WORK: Final = Path(os.environ.get("CONTAINERS_DIR") or ROOT / ".cache" / "containers").resolve()
 NODE_ROOT: Final = WORK / "node"  # the node's root file system
 BASE_ROOT: Final = WORK / "base"  # the root file system of all stand-in images
-BASE_PYTHON: Final = Path("/opt/python")  # in those images
 PROGRAMS: Final = WORK / "programs" / "bin"
 WHEELS: Final = WORK / "wheels"
+# The tests of upgrades build this release's image too.
+PREVIOUS_RELEASE: Final = "619627df"
+PREVIOUS_PYTHON: Final = "3.11"
 
 CONDA_PACKAGES: Final = (
     *(f"kubernetes-{name}" for name in ("server", "node", "client", "helm")),
@@ -30,17 +34,25 @@ def fetch_packages() -> None:
     (WORK / "debs").mkdir(parents=True, exist_ok=True)
     _bootstrap_debian("trixie", NODE_PACKAGES, NODE_ROOT)
     _bootstrap_debian("bookworm", "ca-certificates,netbase,tzdata", BASE_ROOT)
-    if not (python := BASE_ROOT / BASE_PYTHON.relative_to("/")).exists():  # Debian's own is too old
-        version = (ROOT / ".python-version").read_text(encoding="utf-8").strip()
-        _install_conda(python, f"--relocate-prefix={BASE_PYTHON}", "--always-copy", f"python={version}")
+    current = (ROOT / ".python-version").read_text(encoding="utf-8").strip()
+    for version, prefix in ((current, "/opt/python"), (PREVIOUS_PYTHON, "/opt/previous-python")):
+        if not (folder := Path(f"{BASE_ROOT}{prefix}")).exists():
+            _install_conda(folder, f"--relocate-prefix={prefix}", "--always-copy", f"python={version}")
     if not (PROGRAMS / "caddy").exists():
         _install_conda(PROGRAMS.parent, *CONDA_PACKAGES)
-    # The virtual environment has no pip.
-    download = (Path(sys.base_prefix, "bin", "python3"), "-m", "pip", "download", "--quiet", f"--dest={WHEELS}")
-    locks = [f"--requirement={ROOT}/locks/{name}.txt" for name in ("runtime", "compiler")]
-    run(*download, "--require-hashes", "--no-deps", *locks)
-    run(*download, "--require-hashes", "--no-deps", f"--requirement={ROOT}/locks/manual.txt")
-    fill_npm_cache(BASE_ROOT / "root")
+    _fetch_build_packages(ROOT, Path(sys.base_prefix, "bin", "python3"))  # the virtual environment has no pip
+    with TemporaryDirectory() as source:
+        run("git", "-C", ROOT, "archive", f"--output={source}/source.tar", PREVIOUS_RELEASE, "locks", "tools/manual")
+        run("tar", "--extract", f"--file={source}/source.tar", f"--directory={source}")
+        _fetch_build_packages(Path(source), install_python(PREVIOUS_PYTHON))
+
+
+def _fetch_build_packages(source: Path, python: Path) -> None:
+    """Download the packages that a source tree's Dockerfile installs."""
+    download = (python, "-m", "pip", "download", "--quiet", f"--dest={WHEELS}")
+    for name in ("runtime", "compiler", "manual"):
+        run(*download, "--require-hashes", "--no-deps", f"--requirement={source}/locks/{name}.txt")
+    fill_npm_cache(BASE_ROOT / "root", source / "tools" / "manual")
     run(*download, "setuptools", "wheel")  # two locked packages are built from source
 
 

@@ -53,12 +53,12 @@ def install_programs() -> None:
     STAMP.write_text(fingerprint)
 
 
-def fill_npm_cache(home: Path) -> None:
-    """Prepare a home folder in which npm can install the locked packages without a registry."""
+def fill_npm_cache(home: Path, source: Path) -> None:
+    """Prepare a home folder in which npm can install the packages that `source` locks, without a registry."""
     with hold_lock(), tempfile.TemporaryDirectory() as folder:
         install_programs()
         for name in ("package.json", "package-lock.json", ".npmrc"):
-            shutil.copy(HERE / name, folder)
+            shutil.copy(source / name, folder)
         run(*NPM, *INSTALL, f"--cache={home / '.npm'}", folder=Path(folder))
         registry = run(*NPM, "config", "get", "registry").strip()  # the cache's keys are URLs
     (home / ".npmrc").write_text(f"offline=true\nregistry={registry}\n", encoding="utf-8")

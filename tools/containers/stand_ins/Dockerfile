@@ -1,6 +1,9 @@
 # Stand-ins for third-party images, for a node without a registry. docker.py adds the programs to the build context.
 ARG BASE=docker.io/library/python:3.14-slim-bookworm
 
+FROM ${BASE} AS previous-python
+RUN /opt/previous-python/bin/python3 -m venv --clear /usr/local
+
 FROM ${BASE} AS pause
 CMD ["sleep", "infinity"]
 

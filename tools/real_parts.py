@@ -112,25 +112,26 @@ def unpack_debian_package(package: str, program: str, folder: Path) -> Path:
 
 def install_kubernetes(folder: Path) -> Path:
     """Install the conda-forge programs that the chart's tests need, and return their folder."""
-    return _install_conda(folder / "conda", CONDA, "kube-apiserver")
+    return install_conda(folder / "conda", CONDA, "kube-apiserver")
 
 
 def install_web_programs(folder: Path) -> Path:
     """Install Caddy and Docker Compose from conda-forge, and return their folder."""
-    return _install_conda(folder / "web", ("caddy", "docker-compose"), "caddy")
+    return install_conda(folder / "web", ("caddy", "docker-compose"), "caddy")
 
 
 def install_controllers(folder: Path) -> Path:
     """Install Argo CD and Traefik from conda-forge, and return their folder."""
-    return _install_conda(folder / "controllers", CONTROLLERS, "argocd")
+    return install_conda(folder / "controllers", CONTROLLERS, "argocd")
 
 
 def install_python(version: str, folder: Path = FOLDER) -> Path:
     """Install a Python version, such as 3.12, from conda-forge, and return its path."""
-    return _install_conda(folder / f"python-{version}", (f"python={version}",), "python") / "python"
+    return install_conda(folder / f"python-{version}", (f"python={version}",), "python") / "python"
 
 
-def _install_conda(prefix: Path, packages: Sequence[str], program: str) -> Path:
+def install_conda(prefix: Path, packages: Sequence[str], program: str) -> Path:
+    """Create a conda-forge environment unless it already has `program`, and return its folder of programs."""
     if not (prefix / "bin" / program).exists():
         channel = ("--channel", "conda-forge", "--override-channels")
         run("micromamba", "create", "--yes", "--prefix", str(prefix), *channel, *packages)

@@ -1,7 +1,7 @@
 """The client wheel: the Python package for entrants, which the portal packs from the code that it runs.
 
 It therefore matches the network's release, whether the portal runs from an image, a pip install or a checkout. Unlike a
-release's wheel, it has no services, and it takes fewer dependencies and an older Python from `pyproject.toml`.
+release's wheel, it has no services, and `[tool.zarathustra.client]` in `pyproject.toml` sets its requirements.
 """
 
 import asyncio

@@ -55,9 +55,8 @@ def _find_image(repository: str, file: str) -> str:
 def _import_base(image: str) -> None:
     index = f"no-index = true\nfind-links = http://{ADDRESS}:{WHEELS_PORT}/\ntrusted-host = {ADDRESS}\n"
     (BASE_ROOT / "etc" / "pip.conf").write_text(f"[global]\n{index}")
-    run(
-        "chroot", BASE_ROOT, "/opt/python/bin/python3", "-m", "venv", "--clear", "/usr/local"
-    )  # the real image has pip there
+    # The real image has pip in /usr/local.
+    run("chroot", BASE_ROOT, "/opt/python/bin/python3", "-m", "venv", "--clear", "/usr/local")
     archive = WORK / "base.tar"
     unused = [f"--exclude=./{name}" for name in ("var/cache/apt", "var/lib/apt", "usr/share/doc", "usr/share/locale")]
     run("tar", "--create", f"--file={archive}", f"--directory={BASE_ROOT}", *unused, ".")

@@ -74,10 +74,8 @@ def start_kubernetes(node: Node) -> None:
         wait_until("the API server answers", lambda: succeeds(*kubectl, "get", "--raw=/readyz"))
         _start_components(node)
         wait_until("the node is ready", lambda: succeeds(*kubectl, "wait", "--for=condition=Ready", "node/node"))
-        load_images(
-            node,
-            *(image for name, image in list_stand_ins().items() if name not in {"kubo", "geth", "previous-python"}),
-        )
+        unused = {"kubo", "geth", "previous-python"}
+        load_images(node, *(image for name, image in list_stand_ins().items() if name not in unused))
     available = run(*kubectl, "get", "persistentvolumes").count("Available")
     if volumes := [json.dumps(_create_volume()) for _ in range(VOLUMES - available)]:
         run(*kubectl, "create", "--filename=-", stdin="\n".join(volumes))

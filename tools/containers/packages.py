@@ -9,7 +9,7 @@ from typing import Final
 
 from tools.manual.programs import fill_npm_cache
 from tools.paths import ROOT
-from tools.real_parts import install_python
+from tools.real_parts import install_conda, install_python
 
 WORK: Final = Path(os.environ.get("CONTAINERS_DIR") or ROOT / ".cache" / "containers").resolve()
 NODE_ROOT: Final = WORK / "node"  # the node's root file system
@@ -36,10 +36,9 @@ def fetch_packages() -> None:
     _bootstrap_debian("bookworm", "ca-certificates,netbase,tzdata", BASE_ROOT)
     current = (ROOT / ".python-version").read_text(encoding="utf-8").strip()
     for version, prefix in ((current, "/opt/python"), (PREVIOUS_PYTHON, "/opt/previous-python")):
-        if not (folder := Path(f"{BASE_ROOT}{prefix}")).exists():
-            _install_conda(folder, f"--relocate-prefix={prefix}", "--always-copy", f"python={version}")
-    if not (PROGRAMS / "caddy").exists():
-        _install_conda(PROGRAMS.parent, *CONDA_PACKAGES)
+        options = (f"--relocate-prefix={prefix}", "--always-copy")
+        install_conda(Path(f"{BASE_ROOT}{prefix}"), (*options, f"python={version}"), "python")
+    install_conda(PROGRAMS.parent, CONDA_PACKAGES, "caddy")
     _fetch_build_packages(ROOT, Path(sys.base_prefix, "bin", "python3"))  # the virtual environment has no pip
     with TemporaryDirectory() as source:
         run("git", "-C", ROOT, "archive", f"--output={source}/source.tar", PREVIOUS_RELEASE, "locks", "tools/manual")
@@ -59,11 +58,6 @@ def _fetch_build_packages(source: Path, python: Path) -> None:
 def run(*command: str | Path, stdin: str = "") -> str:
     """Run a command and return its output. Raises CalledProcessError; the command's errors go to our stderr."""
     return subprocess.run(command, input=stdin, stdout=subprocess.PIPE, text=True, check=True).stdout
-
-
-def _install_conda(prefix: Path, *arguments: str) -> None:
-    channel = ("--channel=conda-forge", "--override-channels")
-    run("micromamba", "create", "--yes", "--quiet", f"--prefix={prefix}", *channel, *arguments)
 
 
 def _bootstrap_debian(release: str, packages: str, root: Path) -> None:

@@ -13,8 +13,21 @@ from zarathustra.sandbox.support import load_libc
 HUGE_PAGE_BYTES: Final = 2 * 1024 * 1024
 MADV_HUGEPAGE: Final = 14
 MADV_COLLAPSE: Final = 25
-RESERVED_BYTES: Final = 3 * HUGE_PAGE_BYTES
+RESERVED_BYTES: Final = 6 * HUGE_PAGE_BYTES
 SMALL_PAGE_BYTES: Final = 64 * 1024  # of the reserve, for the zygote's own later allocations
+HOLE_SIZES: Final = tuple(1 << power for power in range(20, 3, -1))  # from 1 MiB to 16 bytes
+
+
+def fill_heap() -> None:
+    """Allocate the gaps that imports have left in the heap, so that a child's arrays go to `reserve_heap`'s pages.
+
+    A child shares those gaps with the zygote, and would take a page fault and a copy for every 4 KiB that it writes.
+    """
+    signature = ctypes.CFUNCTYPE(ctypes.c_size_t, ctypes.c_size_t)
+    malloc, heap_end = signature(("malloc", load_libc())), signature(("sbrk", load_libc()))(0)
+    for size in HOLE_SIZES:
+        while 0 < malloc(size) < heap_end:
+            pass
 
 
 def collapse_memory() -> None:

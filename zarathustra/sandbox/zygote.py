@@ -42,6 +42,7 @@ def serve_forked(
     close_other_descriptors(control)
     isolation.build_program(limits)
     gc.freeze()  # a collection in a child would otherwise write to, and so copy, every page with objects
+    huge_pages.fill_heap()
     huge_pages.collapse_memory()
     huge_pages.reserve_heap()
     write_answer(control, encode_greeting(greeting))

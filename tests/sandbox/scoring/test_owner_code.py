@@ -69,6 +69,7 @@ async def test_valid_evaluator_returns_losses_and_the_score_under_noise(owner_co
     [
         (write("return 1 / 0"), Reason.EVALUATOR_ERROR, "line 3: ZeroDivisionError: division by zero"),
         (write("raise ValueError('\\x1b[31m\\n' + 'é' * 999)"), Reason.EVALUATOR_ERROR, "line 3: ValueError: ?[31m??"),
+        (write("return 1 +"), Reason.EVALUATOR_ERROR, "line 0: SyntaxError: "),
         (write("return 'good'"), Reason.BAD_SCORE, "line 0: evaluate must return finite numbers"),
         (write("return bytearray(300 << 20)"), Reason.MEMORY, "line 3: MemoryError: "),
         (write("return model(1j)"), Reason.EVALUATOR_ERROR, "line 3: TypeError: the model takes numbers"),
@@ -110,6 +111,13 @@ async def test_evaluator_cannot_turn_a_model_failure_into_a_score(
     with pytest.raises(Invalid) as caught:
         await owner_code.run_round(write(body), model)  # type: ignore[arg-type]
     assert caught.value.reason is reason
+
+
+async def test_not_even_the_first_round_compiles_its_evaluator(owner_code: OwnerCode) -> None:
+    job = write("return b.compile_source.cache_info().misses", imports="zarathustra.scoring.owner_code.bytecode as b")
+    for _ in range(2):
+        official, _ = await owner_code.run_round(job, square)
+        assert official.score == 1_000_000  # only the zygote's warm-up has used the compiler
 
 
 async def test_round_results_are_combined_unless_noise_changes_the_scores(owner_code: OwnerCode) -> None:

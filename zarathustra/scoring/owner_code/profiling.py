@@ -13,8 +13,9 @@ from typing import Any, Final, NamedTuple, NoReturn
 
 from numpy.exceptions import VisibleDeprecationWarning
 
+from zarathustra.scoring.owner_code.bytecode import FILE_NAME
 from zarathustra.scoring.owner_code.messages import CPU_SECONDS
-from zarathustra.scoring.owner_code.program import FILE_NAME, Model
+from zarathustra.scoring.owner_code.program import Model
 
 DEPRECATIONS: Final = (DeprecationWarning, FutureWarning, VisibleDeprecationWarning)
 _INITIAL_NAMES: Final = ("__name__", "__file__", "__builtins__")

@@ -10,9 +10,9 @@ import warnings
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager
 from fractions import Fraction
-from functools import cache, partial
+from functools import partial
 from importlib import import_module
-from types import CodeType, ModuleType
+from types import ModuleType
 from typing import Any
 
 import numpy as np
@@ -28,7 +28,8 @@ from zarathustra.formats.python_imports import GOAL_IMPORTS, is_scipy
 from zarathustra.sandbox.frames import Pipes, Receiver, write_answer
 from zarathustra.scoring.metrics import Round, score_losses, to_micro
 from zarathustra.scoring.owner_code.arrays import Array
-from zarathustra.scoring.owner_code.messages import Kind, RoundJob, encode_result, parse_round_job
+from zarathustra.scoring.owner_code.bytecode import FILE_NAME, dump_code, load_code
+from zarathustra.scoring.owner_code.messages import COMPILED_PREFIX, Kind, RoundJob, encode_result, parse_round_job
 from zarathustra.scoring.owner_code.model_calls import Exchange, call_model
 from zarathustra.scoring.owner_code.randomness import (
     build_philox,
@@ -38,7 +39,6 @@ from zarathustra.scoring.owner_code.randomness import (
 )
 
 MODULE_NAME = "evaluator"
-FILE_NAME = "evaluator.py"
 LAZY_IMPORTS = frozenset({"encodings.ascii", "encodings.latin_1", "encodings.unicode_escape", "numpy.ctypeslib"})
 _GLOBAL_STATE = threading.RLock()  # all threads share the generators and modules that a round replaces
 
@@ -57,6 +57,8 @@ def serve(descriptor: int, *pipe_descriptors: int, run: RunJob = run_job) -> Non
     """Run the job that arrives on `descriptor`, and respond with its result or the reason why it failed."""
     receiver = Receiver(descriptor)
     job = parse_round_job(receiver.read_answer())
+    if job.only_compiles:
+        run = _compile_evaluator
     if job.uses_pipes:
         with Pipes(*pipe_descriptors) as pipes:  # closing them tells the worker that the round is over
             response = respond(job, partial(_exchange, pipes.send, pipes.receive), run)
@@ -71,6 +73,16 @@ def respond(job: RoundJob, exchange: Exchange, run: RunJob = run_job) -> bytes:
         return run(job, exchange)
     except BaseException as error:  # noqa: BLE001  (the owner's code may raise anything)
         return encode_failure(error)
+
+
+def send_compiled(compiled: bytes, exchange: Exchange) -> bytes:
+    """Send compiled code to the parent as a job's only model call, and return the message that ends the job."""
+    exchange(COMPILED_PREFIX + compiled)
+    return encode_result(Round(Micro(0), None), Micro(0))
+
+
+def _compile_evaluator(job: RoundJob, exchange: Exchange) -> bytes:
+    return send_compiled(dump_code(job.source), exchange)
 
 
 def _exchange(send: Callable[[bytes], None], receive: Callable[[], bytes], call: bytes) -> bytes:
@@ -126,7 +138,7 @@ def _execute(job: RoundJob, model: Model, given: Mapping[str, object] | None = N
     module = sys.modules[MODULE_NAME] = ModuleType(MODULE_NAME)  # a dataclass looks up its module
     names = vars(module)
     names.update(given or {})
-    exec(compile_source(job.source), names)  # noqa: S102  (operators run this in the sandbox)
+    exec(load_code(job.source, job.bytecode), names)  # noqa: S102  (operators run this in the sandbox)
     if "GRID" in names and not job.is_extended:
         model = round_inputs_and_outputs(model, names["GRID"])
     return names["evaluate"](model, np.random.Generator(build_philox(job.key)), *_list_data_arguments(job))
@@ -175,12 +187,6 @@ class Data(dict[str, Array]):
             deal.number
         ]
         return rows
-
-
-@cache
-def compile_source(source: bytes) -> CodeType:
-    """Compile the evaluator's source. Cached, because the stability check runs it a second time."""
-    return compile(source.decode(), FILE_NAME, "exec")
 
 
 def run_noisy(job: RoundJob, model: Model) -> Micro:

@@ -7,6 +7,7 @@ from collections.abc import Awaitable, Callable, Mapping
 from dataclasses import replace
 from typing import Self
 
+from zarathustra.core.bounded_dict import BoundedDict
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.promotion import ModelRun
 from zarathustra.core.reasons import Reason
@@ -31,6 +32,7 @@ ENVIRONMENT: Mapping[str, str] = {
 }
 ROUND_SECONDS = 10.0  # wall-clock limit for one round, including the model's time
 CALL_SECONDS = 0.05  # extra time for each call that the evaluator declares beyond the default number
+MAX_COMPILED_EVALUATORS = 8  # anyone can publish more of them
 
 # Memory depends on the machine, and a slice's sample budget on how the rounds are sliced.
 UNSKIPPABLE_REASONS = frozenset({Reason.MEMORY, Reason.TOO_EXPENSIVE})
@@ -58,6 +60,7 @@ class OwnerCode:
         self._round_seconds = round_seconds
         self._zygote: SandboxedProcess | None = None
         self._next: Child | None = None  # the next round's child, which starts up while this round runs
+        self._bytecode = BoundedDict[bytes, bytes](MAX_COMPILED_EVALUATORS)  # by source
 
     async def __aenter__(self) -> Self:
         return self
@@ -146,6 +149,28 @@ class OwnerCode:
         Raises Invalid with the reason if the round fails; its `detail` gives the line in the owner's code. Raises Retry
         with one of `MACHINE_REASONS` if this machine cannot finish the round. Exceptions from `model` propagate.
         """
+        if job.source not in self._bytecode:
+            request = RoundJob(bytes(16), samples=1, loss_range=None, source=job.source, only_compiles=True)
+            self._bytecode[job.source] = await self._fetch_compiled(request, model_seconds)
+        return await self._run_child(replace(job, bytecode=self._bytecode[job.source]), model, model_seconds)
+
+    async def _fetch_compiled(self, request: RoundJob, model_seconds: float) -> bytes:
+        """Return the code that a child compiles, which only sandboxed processes may parse.
+
+        That child runs none of the owner's code, so no round can change what a later one gets.
+        """
+        messages = []
+
+        async def receive(message: bytes) -> bytes:
+            messages.append(message.removeprefix(COMPILED_PREFIX))
+            return OUTPUT_PREFIX
+
+        await self._run_child(replace(request, calls=1), receive, model_seconds)
+        return b"".join(messages)
+
+    async def _run_child(
+        self, job: RoundJob, model: CallModel | PipedModel, model_seconds: float
+    ) -> tuple[Round, Micro]:
         zygote = await self.start()
         conversation = Conversation(job)
         seconds = compute_round_seconds(job.calls, self._round_seconds) + model_seconds
@@ -183,20 +208,9 @@ class PackedCode(OwnerCode):
         self, job: RoundJob, model: CallModel | PipedModel, *, model_seconds: float = 0.0
     ) -> tuple[Round, Micro]:
         if job.data != self._data:
-            self._compiled, self._data = await self._compile(job), job.data
+            self._compiled, self._data = await self._fetch_compiled(job, model_seconds), job.data
         job = replace(job, compiled=self._compiled)
         return await super().run_round(job, model, model_seconds=model_seconds)
-
-    async def _compile(self, job: RoundJob) -> bytes:
-        """Return the compiled packages, which only sandboxed processes may parse."""
-        messages = []
-
-        async def receive(message: bytes) -> bytes:
-            messages.append(message.removeprefix(COMPILED_PREFIX))
-            return OUTPUT_PREFIX
-
-        await super().run_round(replace(job, calls=1), receive)
-        return b"".join(messages)
 
 
 def create_runner(

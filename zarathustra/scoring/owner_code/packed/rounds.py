@@ -11,12 +11,11 @@ from contextlib import suppress
 from importlib import import_module
 from typing import Final
 
-from zarathustra.core.types import Micro
 from zarathustra.formats.packages.contents import open_packages
 from zarathustra.formats.python_imports import is_scipy
-from zarathustra.scoring.metrics import Round
 from zarathustra.scoring.owner_code import program
-from zarathustra.scoring.owner_code.messages import COMPILED_PREFIX, RoundJob, encode_result
+from zarathustra.scoring.owner_code.bytecode import FILE_NAME
+from zarathustra.scoring.owner_code.messages import RoundJob
 from zarathustra.scoring.owner_code.model_calls import Exchange
 from zarathustra.scoring.owner_code.packed.files import ROOT
 from zarathustra.scoring.owner_code.packed.importer import PackedImporter, compile_file
@@ -46,21 +45,20 @@ def warm_up(package_format: str) -> None:
     os.environ.update(HOME=ROOT, TZ="UTC0")
     if sys.platform != "win32":
         time.tzset()
-    sys.argv[:] = [program.FILE_NAME]
+    sys.argv[:] = [FILE_NAME]
 
 
 def run_job(job: RoundJob, exchange: Exchange) -> bytes:
     """Run a round. A job without compiled code asks for that code instead, which travels as its only model call."""
     if not job.compiled:
-        exchange(COMPILED_PREFIX + _compile_packages(job.data))
-        return encode_result(Round(Micro(0), None), Micro(0))
+        return program.send_compiled(_compile_packages(job.data), exchange)
     compiled = marshal.loads(job.compiled)  # noqa: S302  (in the sandbox)
     return run_round(job, exchange, PackedImporter(open_packages(job.data), compiled, RULES[job.package_format]))
 
 
 def run_round(job: RoundJob, exchange: Exchange, importer: PackedImporter) -> bytes:
     importer.mount()
-    names = {"__builtins__": importer.builtins, "__file__": f"{ROOT}/{program.FILE_NAME}"}
+    names = {"__builtins__": importer.builtins, "__file__": f"{ROOT}/{FILE_NAME}"}
     return program.run_job(job, exchange, names)
 
 

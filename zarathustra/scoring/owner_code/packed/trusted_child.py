@@ -17,6 +17,7 @@ from zarathustra.formats.packages.archive import Member
 from zarathustra.formats.packages.contents import open_packages
 from zarathustra.sandbox.frames import encode_greeting, read_answer, write_answer
 from zarathustra.scoring.owner_code import program
+from zarathustra.scoring.owner_code.bytecode import FILE_NAME
 from zarathustra.scoring.owner_code.messages import RoundJob, parse_round_job
 from zarathustra.scoring.owner_code.model_calls import Exchange
 from zarathustra.scoring.owner_code.packed import rounds
@@ -83,7 +84,7 @@ def _list_frames(error: BaseException) -> list[tuple[str, int, str]]:
     return [
         (frame.f_code.co_filename.removeprefix(f"{ROOT}/"), line, frame.f_code.co_name)
         for frame, line in walk_tb(error.__traceback__)
-        if frame.f_code.co_filename.startswith((f"{ROOT}/", program.FILE_NAME))
+        if frame.f_code.co_filename.startswith((f"{ROOT}/", FILE_NAME))
     ]
 
 

@@ -14,8 +14,8 @@ from zarathustra.core.promotion import MIN_ROUNDS
 from zarathustra.core.reasons import Reason
 from zarathustra.formats.python_imports import is_scipy, iter_imports
 from zarathustra.scoring.jobs import ScoringJob
+from zarathustra.scoring.owner_code.bytecode import FILE_NAME
 from zarathustra.scoring.owner_code.packed.trusted_child import ImportReport
-from zarathustra.scoring.owner_code.program import FILE_NAME
 from zarathustra.scoring.owner_code.trusted import TrustedCode
 from zarathustra.sdk.continuous.evaluator import PreparedEvaluator
 from zarathustra.sdk.continuous.packing.later_needs import (

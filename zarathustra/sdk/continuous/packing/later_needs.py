@@ -8,7 +8,7 @@ from typing import Final
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.formats.python_imports import is_scipy
-from zarathustra.scoring.owner_code.program import FILE_NAME
+from zarathustra.scoring.owner_code.bytecode import FILE_NAME
 from zarathustra.sdk.continuous.own_code import OwnFile
 from zarathustra.sdk.continuous.packing.reachable import Need, ReachableCode
 from zarathustra.sdk.continuous.packing.selection import Selection

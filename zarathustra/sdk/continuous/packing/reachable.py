@@ -13,7 +13,7 @@ from dataclasses import dataclass, replace
 from typing import Final
 
 from zarathustra.formats.python_imports import remove_unreachable_blocks
-from zarathustra.scoring.owner_code.program import FILE_NAME
+from zarathustra.scoring.owner_code.bytecode import FILE_NAME
 
 ENTRY_POINTS: Final = ("evaluate", "generate")
 RENDERING: Final = frozenset({"render", "close"})  # Gymnasium's methods, which open and close a window

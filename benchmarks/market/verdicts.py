@@ -15,7 +15,7 @@ from benchmarks.market.project import GAS, REWARD, Project, create_project, to_s
 from zarathustra.core.rewards import compute_reward
 from zarathustra.core.statistics.worst_half import compute_proven_gain
 from zarathustra.scoring.owner_code.arrays import Array
-from zarathustra.sdk.evaluation.lucky_wins import find_leads
+from zarathustra.sdk.evaluation.lucky_wins import find_leads, to_losses
 
 ROUNDS: Final = (16, 32, 128)
 IMPROVEMENTS: Final = (0.01, 0.1, 0.5, 0.999)  # of the goal over the baseline
@@ -79,6 +79,6 @@ def settle(project: Project, champion: Array, challenger: Array) -> Settlement:
 
 def sample_gains(old: Array, new: Array) -> tuple[list[int], float]:
     """Return some of the positive proven gains, and the share of all tasks for which each of them stands."""
-    leads = find_leads(old, new)
+    leads = find_leads(to_losses(old), to_losses(new))
     gains: list[int] = [compute_proven_gain(old[task].tolist(), new[task].tolist()) for task in leads[:PRICED_TASKS]]
     return gains, len(leads) / len(old) / max(1, len(gains))

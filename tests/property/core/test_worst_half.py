@@ -21,7 +21,7 @@ from zarathustra.core.statistics.worst_half import (
 from zarathustra.core.types import MAX_SCORE_MICRO
 from zarathustra.formats.limits import MAX_REPORT_BYTES
 from zarathustra.formats.report import check_report, read_evaluation
-from zarathustra.sdk.evaluation.lucky_wins import find_leads
+from zarathustra.sdk.evaluation.lucky_wins import find_leads, to_losses
 
 SEEDS = range(30)
 
@@ -78,7 +78,7 @@ def test_quick_screen_finds_the_same_winners_as_the_rule():
     champion, challenger = np.array([sample_scores(seed, 32) for seed in range(100)]).transpose(1, 0, 2)
     winners = [n for n in range(100) if compute_proven_gain(champion[n].tolist(), challenger[n].tolist())]
 
-    assert find_leads(champion, challenger).tolist() == winners
+    assert find_leads(to_losses(champion), to_losses(challenger)).tolist() == winners
     assert 20 < len(winners) < 100
 
 

@@ -52,22 +52,30 @@ def check_luck(baseline: Sequence[Micro], terms: Terms) -> list[str]:
 
 def estimate_luck(baseline: Sequence[Micro], rounds: int, pay: Pay) -> Luck:
     """Bootstrap tests of `rounds` rounds from the scores of the baseline's rounds."""
-    first, second = np.random.default_rng(0).choice(baseline, (2, TRIES, rounds))
-    steady = np.full_like(first, pool_scores(baseline))
-    return Luck(
-        _estimate_pay(first, second, pay), max(_estimate_pay(first, steady, pay), _estimate_pay(steady, first, pay))
-    )
+    scores = np.array([*baseline, pool_scores(baseline)])
+    first, second = np.random.default_rng(0).integers(len(baseline), size=(2, TRIES, rounds))
+    steady = np.full_like(first, len(baseline))
+    estimate_pay = partial(_estimate_pay, scores, pay)
+    return Luck(estimate_pay(first, second), max(estimate_pay(first, steady), estimate_pay(steady, first)))
+
+
+def to_losses(scores: Array) -> Array:
+    """Return the scaled mean losses of the rounds with these scores."""
+    losses: Array = -np.sinh((scores / ONE).clip(-MAX_EXPONENT, MAX_EXPONENT))
+    return losses
 
 
 def find_leads(champion: Array, challenger: Array) -> Array:
-    """Return the indices of the tests, given as rows of round scores, in which the challenger leads on every half."""
+    """Return the indices of the tests, given as rows of round losses, in which the challenger leads on every half."""
     batches, size, deciding = get_batching(champion.shape[1])
-    old, new = (np.sinh((scores / ONE).clip(-MAX_EXPONENT, MAX_EXPONENT)) for scores in (champion, challenger))
-    leads = (new - old).reshape(-1, batches, size).sum(axis=2)
+    leads = (champion - challenger).reshape(-1, batches, size).sum(axis=2)
     return np.flatnonzero(np.sort(leads, axis=1)[:, :deciding].sum(axis=1) > 0)
 
 
-def _estimate_pay(champion: Array, challenger: Array, pay: Pay) -> int:
-    wins = find_leads(champion, challenger)
-    rewards = [pay(compute_proven_gain(champion[win].tolist(), challenger[win].tolist())) for win in wins[:PRICED_WINS]]
+def _estimate_pay(scores: Array, pay: Pay, champion: Array, challenger: Array) -> int:
+    """Return the mean reward of some tests. Each row of `champion` and `challenger` picks a test's `scores`."""
+    losses = to_losses(scores)
+    wins = find_leads(losses[champion], losses[challenger])
+    priced = ((scores[champion[win]].tolist(), scores[challenger[win]].tolist()) for win in wins[:PRICED_WINS])
+    rewards = [pay(compute_proven_gain(*test)) for test in priced]
     return sum(rewards) * len(wins) // (len(rewards) * len(champion)) if rewards else 0

@@ -5,8 +5,8 @@ import re
 import sys
 import unicodedata
 from collections.abc import Mapping, Sequence
+from functools import cache
 from importlib import import_module
-from itertools import groupby
 from pathlib import Path
 from typing import Any, Final
 
@@ -123,6 +123,11 @@ def _list_spellings(file: Mapping[str, Any], byte_letters: Sequence[str]) -> lis
 
 def _spell_category(category: str) -> str:
     """Return the inside of a regular expression's character class for a general category of Unicode."""
-    runs = groupby(range(sys.maxunicode + 1), lambda code: unicodedata.category(chr(code))[0] == category)
-    ranges = [list(codes) for is_inside, codes in runs if is_inside]
-    return "".join(f"{chr(codes[0])}-{chr(codes[-1])}" for codes in ranges)
+    runs = re.finditer(f"{category}+", _list_categories())
+    return "".join(f"{chr(run.start())}-{chr(run.end() - 1)}" for run in runs)
+
+
+@cache
+def _list_categories() -> str:
+    """Return the first letter of each code point's general category."""
+    return "".join(map(unicodedata.category, map(chr, range(sys.maxunicode + 1))))[::2]

@@ -1,6 +1,6 @@
 """An emulated ARM CPU, on which tests compare the engines' results.
 
-`install` puts an emulator, and Python with numpy for ARM, into `.cache/arm`: 1.3 GB. It needs micromamba.
+`install` puts an emulator, and our versions of Python and NumPy for ARM, into `.cache/arm`. It needs micromamba.
 """
 
 import json
@@ -8,6 +8,8 @@ import os
 import shutil
 import subprocess
 import sys
+import sysconfig
+from importlib.metadata import version
 from pathlib import Path
 
 from tests.kit.paths import ROOT
@@ -15,7 +17,8 @@ from zarathustra.legacy.exact_engine.digest import DIGESTS
 
 FOLDER = ROOT / ".cache/arm"
 EMULATOR, SYSTEM = FOLDER / "emulator/bin/qemu-execve-aarch64", FOLDER / "system"
-PYTHON, PACKAGES = SYSTEM / "bin/python3", SYSTEM / "lib/python3.13/site-packages"
+VERSION = sysconfig.get_python_version()  # the tests' helpers need our own syntax
+PYTHON, PACKAGES = SYSTEM / "bin/python3", SYSTEM / f"lib/python{VERSION}/site-packages"
 LIBRARIES = SYSTEM / "aarch64-conda-linux-gnu/sysroot"
 COMMAND = (str(EMULATOR), "-L", str(LIBRARIES), str(PYTHON))
 PROGRAM = """
@@ -30,11 +33,12 @@ def is_installed() -> bool:
 
 
 def install() -> None:
-    packages = ("python=3.13", "numpy", "sysroot_linux-aarch64")
+    packages = (f"python={VERSION}", "libstdcxx", "sysroot_linux-aarch64")
     _create(SYSTEM, "--platform", "linux-aarch64", *packages)
     _create(EMULATOR.parents[1], "qemu-execve-aarch64")
-    wheel = ("--platform=manylinux2014_aarch64", "--python-version=3.13", "--only-binary=:all:", "--no-deps")
-    command = [sys.executable, "-m", "pip", "install", "--quiet", f"--target={PACKAGES}", *wheel, "safetensors"]
+    platforms = ("--platform=manylinux2014_aarch64", "--platform=manylinux_2_28_aarch64")
+    wheels = ("--only-binary=:all:", "--no-deps", *(f"{name}=={version(name)}" for name in ("numpy", "safetensors")))
+    command = [sys.executable, "-m", "pip", "install", "--quiet", f"--target={PACKAGES}", *platforms, *wheels]
     subprocess.run(command, check=True)  # noqa: S603
 
 

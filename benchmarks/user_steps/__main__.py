@@ -42,15 +42,17 @@ def main() -> None:
 async def compare_all(workloads: list[Workload], scale: int, folder: Path) -> None:
     predictions = website.write_predictions(folder, scale)
     async with open_network(folder, predictions.draft) as network:
-        project_ids = [await compare(workload, scale, network) for workload in workloads]
-        async with network.services.open_scene() as scene:
-            for workload, project_id in zip(workloads, project_ids, strict=True):
+        projects = [await compare(workload, scale, network) for workload in workloads]
+        async with network.services.open_scene(public_upload_url=network.services.contest.upload_url) as scene:
+            for workload, (project_id, files) in zip(workloads, projects, strict=True):
                 await website.time_project(scene, project_id, workload.downloads)
+                if workload.wallet_entry:
+                    await website.time_wallet_entry(scene, project_id, files / workload.wallet_entry)
             await website.time_entry(scene, predictions)
 
 
-async def compare(workload: Workload, scale: int, network: LocalNetwork) -> int:
-    """Print a workload's times in Python, as commands and in the user's own library. Return the last project's id."""
+async def compare(workload: Workload, scale: int, network: LocalNetwork) -> tuple[int, Path]:
+    """Print a workload's times in Python, as commands and in its peer. Return the last project's id and files."""
     names = [IMPORTS, *(step.name for step in workload.owner_steps + workload.list_contributor_steps(0))]
     for seed, (label, run) in enumerate({"Python": run_session, "command": run_commands}.items()):
         folder = network.create_folder()
@@ -64,7 +66,7 @@ async def compare(workload: Workload, scale: int, network: LocalNetwork) -> int:
         seconds |= await run(contributor, workload, workload.list_contributor_steps(project_id))
         await network.settle_tasks()
         print_seconds(label, names, seconds)
-    return project_id
+    return project_id, folder
 
 
 def print_seconds(label: str, names: Iterable[str], seconds: Mapping[str, float]) -> None:

@@ -6,6 +6,7 @@ from typing import Final
 
 import numpy as np
 import torch
+from safetensors.torch import save_file
 
 from benchmarks.user_steps.workloads import Step, Workload
 
@@ -70,6 +71,7 @@ def write_inputs(folder: Path, scale: int, seed: int) -> str:
             (module(signals) - frequencies).abs().mean().backward()
             optimizer.step()
         torch.save(module.state_dict(), folder / name)
+    save_file(module.state_dict(), folder / "better.safetensors")
     return f"a module with {sum(tensor.numel() for tensor in module.parameters()):,} parameters"
 
 
@@ -98,4 +100,5 @@ CONTINUOUS: Final = Workload(
         "export": "torch.onnx.export(module, (torch.zeros(2, 64),), 'peer.onnx', dynamo=False)",
     },
     downloads=("champion.safetensors", "champion.onnx"),
+    wallet_entry="better.safetensors",
 )

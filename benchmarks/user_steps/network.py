@@ -14,7 +14,6 @@ from tests.kit.chain.competition import PRIZE_TERMS
 from tests.kit.chain.market import ETHER, WORSE, Verdict, deploy_market
 from tests.kit.portal.uploads import RelayedContest, publish_with_relayers
 from zarathustra.chain.nodes.rpc import HttpRpc
-from zarathustra.formats.versions import OPT_IN_FORMATS
 from zarathustra.sdk.competitions.creating.drafts import Draft
 from zarathustra.sdk.network.config import PROCESSOR_ENGINES, save_network
 from zarathustra.signing.ecdsa import compute_address
@@ -35,7 +34,6 @@ class LocalNetwork:
         file = replace(
             services.network,
             engines=PROCESSOR_ENGINES,
-            formats=OPT_IN_FORMATS,
             upload_url=services.contest.upload_url,
             relayers=tuple(relayer.url for relayer in services.relayers),
         )
@@ -47,7 +45,7 @@ class LocalNetwork:
 
     async def create_contributor(self, folder: Path, workload: Workload) -> User:
         user = _create_user(folder)
-        return user if workload.is_free_to_enter else await self._add_key(user)
+        return await self._add_key(user) if workload.wallet_entry else user
 
     async def _add_key(self, user: User) -> User:
         """Give a user a funded account, whose keystore is as slow to unlock as a real one."""

@@ -70,5 +70,4 @@ TABLE: Final = Workload(
         "predict": "pd.Series(predict('baseline.txt', read('rows.csv'))).to_csv(index=False)",
     },
     downloads=("train.csv", "champion.onnx"),
-    is_free_to_enter=True,
 )

@@ -8,9 +8,12 @@ from typing import Final, NamedTuple
 import numpy as np
 import psutil
 
+from tests.kit.chain.market import ACCOUNTS, CONTRIBUTOR
 from tests.kit.portal.uploads import UploadScene
+from tests.kit.portal.visitor import Visitor
 from tests.kit.prediction_files import build, make_solution
 from zarathustra.sdk.competitions.creating.drafts import Draft
+from zarathustra.signing.ecdsa import compute_address
 from zarathustra.telemetry.child_processes import read_cpu_seconds
 
 PREDICTIONS: Final = 25_000
@@ -44,6 +47,18 @@ async def time_project(scene: UploadScene, project_id: int, downloads: Sequence[
             async with visitor.tab.expect_download() as started:
                 await visitor.tab.evaluate(DOWNLOAD, f"{page}/files/{name}")
             await (await started.value).path()
+
+
+async def time_wallet_entry(scene: UploadScene, project_id: int, model: Path) -> None:
+    """Submit a model with a wallet, from choosing it until it is sealed, uploaded and offered."""
+    guest, account = scene.visitor, compute_address(ACCOUNTS[CONTRIBUTOR])
+    user = await Visitor.create(await scene.open_device(), guest.site, account, guest.wallet.node_url, guest.folder)
+    await user.open(f"/projects/{project_id}/enter")
+    await user.tab.get_by_label("Lowest reward that you accept").fill("0")
+    with _measure("submit with a wallet"):
+        await user.tab.get_by_label("Model file").set_input_files(model)
+        await user.tab.click("form[data-action] button")
+        await user.finish("Pay the bond", "Offer the entry", result="is offered")
 
 
 async def time_entry(scene: UploadScene, predictions: Predictions) -> None:

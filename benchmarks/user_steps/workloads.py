@@ -28,6 +28,7 @@ class Workload:
         use_model: The contributor's steps after `pull`, for a project's id. In Python, `project` is its handle.
         peers: The statements that do the nearest job in the user's own library, by the step's name.
         downloads: The files to download from the website.
+        wallet_entry: The model file to submit on the website with a wallet, if the project needs a bond.
     """
 
     write_inputs: Callable[[Path, int, int], str]
@@ -36,7 +37,7 @@ class Workload:
     use_model: Callable[[int], Sequence[Step]]
     peers: Mapping[str, str]
     downloads: Sequence[str]
-    is_free_to_enter: bool = False
+    wallet_entry: str | None = None
 
     @property
     def owner_steps(self) -> list[Step]:

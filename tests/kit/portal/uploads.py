@@ -88,13 +88,13 @@ class RelayedContest:
     store: ArtefactReader
 
     @asynccontextmanager
-    async def open_scene(self, width: int = 1_440) -> AsyncIterator[UploadScene]:
-        """Start a portal, and open the competition's page in a browser."""
+    async def open_scene(self, width: int = 1_440, **settings: Any) -> AsyncIterator[UploadScene]:
+        """Start a portal with these settings, and open the competition's page in a browser."""
         market, folder = self.contest.market, self.contest.folder
         urls = {"public_relayer_urls": tuple(one.url for one in self.relayers), "public_rpc_urls": (self.node_url,)}
         async with (
             open_tab(viewport={"width": width, "height": 900}, reduced_motion="reduce") as tab,
-            open_live_site(folder, market.rpc, market.deployment, self.store, poll_s=1.0, **urls) as site,
+            open_live_site(folder, market.rpc, market.deployment, self.store, poll_s=1.0, **urls, **settings) as site,
         ):
             await site.wait_for("/projects/1/enter", 'id="upload"')
             visitor = Visitor(tab, Wallet(ZERO_ADDRESS, self.node_url, site.session), site, folder)  # never injected

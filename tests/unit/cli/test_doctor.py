@@ -4,9 +4,9 @@ from types import SimpleNamespace
 
 import pytest
 
-from zarathustra.cli.operator.checks import CHECKS, validate_engines
-from zarathustra.cli.operator.doctor import _format_finding, _run_check
-from zarathustra.core.errors import Invalid
+from zarathustra.cli.operator.checks import CHECKS, Check, validate_engines
+from zarathustra.cli.operator.doctor import _format_finding, _run_check, run_checks
+from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.reasons import Reason
 
 SMALL_IMAGE = {"float32", "exact"}
@@ -35,3 +35,29 @@ async def test_check_that_cannot_run_is_neither_ok_nor_a_failure() -> None:
     finding = await _run_check(check, SimpleNamespace(service_urls=()))
     assert _format_finding(finding) == "services      --  not checked, because SERVICE_URLS is not set"
     assert finding.status == 0
+
+
+@pytest.mark.parametrize(
+    ("failures", "runs", "reported"),
+    [
+        ([Reason.RATE_LIMITED], ["votes", "disk", "votes"], None),
+        ([Reason.RATE_LIMITED] * 2, ["votes", "disk", "votes"], Reason.RATE_LIMITED),
+        ([Reason.RPC_ERROR], ["votes", "disk"], Reason.RPC_ERROR),
+    ],
+)
+async def test_only_a_rate_limited_check_is_repeated_after_the_others(failures, runs, reported):
+    started = []
+
+    def build_check(name, reasons):
+        async def run(_setup):
+            started.append(name)
+            if reason := next(reasons, None):
+                raise Retry(reason, "the provider refuses")
+            return "fine"
+
+        return Check(name, run, "Wait.")
+
+    votes, disk = await run_checks([build_check("votes", iter(failures)), build_check("disk", iter(()))], None)
+
+    assert started == runs
+    assert (votes.check.name, votes.error and votes.error.reason, disk.error) == ("votes", reported, None)

@@ -2,6 +2,7 @@
 
 import asyncio
 import os
+from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -12,6 +13,7 @@ from zarathustra.cli.errors import find_status
 from zarathustra.cli.help_layout import CitingCommand
 from zarathustra.cli.operator.checks import CHECKS, Check, CheckSkipped, Setup
 from zarathustra.core.errors import ZarathustraError
+from zarathustra.core.reasons import Reason
 from zarathustra.runtime.bus_settings import BusSettings
 from zarathustra.runtime.settings import load_settings, setting
 from zarathustra.sdk.network.client import open_reader
@@ -46,6 +48,10 @@ class Finding:
         """The exit status that `operator doctor` would have if this were its only health check."""
         return find_status(self.error) if self.error else 0
 
+    @property
+    def is_rate_limited(self) -> bool:
+        return self.error is not None and self.error.reason is Reason.RATE_LIMITED
+
 
 @click.command(cls=CitingCommand)
 @click.argument("folder", type=FOLDER)
@@ -69,7 +75,7 @@ def doctor(network: NetworkFile, folder: Path, evaluator: str, skip: tuple[str, 
     """
     settings = load_settings(DoctorSettings, os.environ)
 
-    async def run_checks() -> list[Finding]:
+    async def examine() -> list[Finding]:
         async with open_reader(network.network) as reader:
             keys, bus = KeyFolder(folder), settings.bus_access
             setup = Setup(
@@ -84,16 +90,25 @@ def doctor(network: NetworkFile, folder: Path, evaluator: str, skip: tuple[str, 
                 has_private_peers=bool(settings.peer_networks),
                 service_urls=tuple(dict.fromkeys(filter(None, (*settings.service_urls, settings.gateway_url)))),
             )
-            return [await _run_check(check, setup) for check in CHECKS if check.name not in skip]
+            return await run_checks([check for check in CHECKS if check.name not in skip], setup)
 
     with share_authority_with_requests():
-        findings = asyncio.run(run_checks())
+        findings = asyncio.run(examine())
     if as_json:
         echo_json([_to_document(finding) for finding in findings])
     else:
         click.echo("\n".join(map(_format_finding, findings)))
     statuses = {finding.status for finding in findings} - {0}
     click.get_current_context().exit(min(statuses, default=0))  # a permanent error outranks a temporary one
+
+
+async def run_checks(checks: Sequence[Check], setup: Setup) -> list[Finding]:
+    """Run the checks, and then repeat those that met the RPC provider's rate limit.
+
+    The services share that limit with this command, and they use much of it while they start.
+    """
+    findings = [await _run_check(check, setup) for check in checks]
+    return [await _run_check(finding.check, setup) if finding.is_rate_limited else finding for finding in findings]
 
 
 async def _run_check(check: Check, setup: Setup) -> Finding:

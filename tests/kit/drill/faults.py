@@ -20,6 +20,7 @@ from tests.kit.waiting import until
 from zarathustra.chain.calls import fetch_head
 from zarathustra.chain.operator_sender import ChainTaskSender
 from zarathustra.core.digests import Domain, input_hash, vote_digest
+from zarathustra.core.errors import Invalid
 from zarathustra.core.messages import CastVote, ConflictFound
 from zarathustra.core.types import Slot
 from zarathustra.sdk.publishing.owner import publish_project
@@ -82,7 +83,11 @@ async def block_inbound(drill: Drill) -> AsyncIterator[None]:
     keys = create_operator_keys(2, devnet.directory / "operator-2")
     peer = replace(ours, number=2, operators=[keys], gateway_url=choose_url())
     devnet.supervisor.start(SpecBuilder(replace(devnet, sites=[ours, peer])).gateway(peer))
-    await register_operators(devnet.chain, devnet.rpc, devnet.network, [keys])
+    try:
+        await register_operators(devnet.chain, devnet.rpc, devnet.network, [keys])
+    except Invalid as error:
+        if error.details.get("error") != "SealedTooRecently":  # the running keeper has sealed the new set first
+            raise
     await devnet.supervisor.wait_until_ready([peer.gateway_name], timeout_s=READY_SECONDS)
     await publish_gateways(devnet.network, [(keys, peer.gateway_url)])
 

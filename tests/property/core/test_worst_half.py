@@ -1,7 +1,9 @@
 """Properties of the rule of `evaluator/7`, and of its reports."""
 
 import json
+import math
 from dataclasses import replace
+from decimal import Decimal, localcontext
 from itertools import combinations
 
 import numpy as np
@@ -12,6 +14,8 @@ from hypothesis import strategies as st
 from tests.kit.worst_half import conclude_rounds, to_scores
 from zarathustra.core.errors import Invalid
 from zarathustra.core.promotion import scores_agree
+from zarathustra.core.statistics import worst_half
+from zarathustra.core.statistics.student import ARITHMETIC
 from zarathustra.core.statistics.worst_half import (
     ROUND_COUNTS,
     compute_certified_bound,
@@ -121,3 +125,16 @@ def test_forged_report_is_a_mismatch(change):
 
     with pytest.raises(Invalid, match="report_mismatch"):
         check_report(json.dumps(forged, sort_keys=True, separators=(",", ":")).encode(), evaluation)
+
+
+@pytest.mark.parametrize("libm_error", [0, 1e-13, -1e-13])  # hundreds of times that of a real library
+def test_floats_never_change_the_rounding_of_a_score(libm_error, monkeypatch):
+    asinh, rng, denominator = math.asinh, np.random.default_rng(0), 128 * worst_half.LOSS_UNIT
+    monkeypatch.setattr(math, "asinh", lambda value: asinh(value) * (1 + libm_error))
+    for score in np.geomspace(1, MAX_SCORE_MICRO - 1, 300).astype(int).tolist():
+        for offset in (-0.4, -0.0011, -0.00001, 0.00001, 0.0011, rng.uniform(0.01, 0.4)):  # from a tie
+            with localcontext(ARITHMETIC):
+                exponential = ((score + Decimal("0.5") + Decimal(offset)) / worst_half.MICRO).exp()
+                numerator = round((exponential - 1 / exponential) / 2 * denominator)
+
+            assert worst_half._round_asinh(numerator, denominator) == score + (offset > 0), (score, offset)

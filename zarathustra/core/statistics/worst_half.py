@@ -6,9 +6,10 @@ pooled by averaging x, never the scores, so the owner's plain mean decides which
 A t-test or a jackknife would pay a contributor for planting a rare, huge failure and then repairing it. Under this
 rule, the failure must first miss every batch, and later hit more than half of them.
 
-The arithmetic uses only integers and Decimal, so every machine gets the same result.
+Integers and Decimal define the arithmetic, so every machine gets the same result.
 """
 
+import math
 from collections.abc import Iterator, Sequence
 from decimal import Decimal, localcontext
 from functools import lru_cache
@@ -22,6 +23,8 @@ from zarathustra.core.types import Micro
 ROUND_COUNTS: Final = (16, 32, 64, 96, 128)
 MICRO: Final = 10**6
 LOSS_UNIT: Final = 10**12  # losses are integers, so that their sums are exact
+MAX_FLOAT_LOSS: Final = 10**300
+FLOAT_MARGIN: Final = 0.001  # in millionths; about 10,000 times the error of a float's largest score
 
 
 class Batching(NamedTuple):
@@ -133,7 +136,17 @@ def _to_loss(score: int) -> int:
 
 def _to_score(total_loss: int, rounds: int) -> Micro:
     """Return −asinh of the mean loss. The formula takes its magnitude, because a negative one would cancel."""
-    with localcontext(ARITHMETIC):
-        mean = Decimal(abs(total_loss)) / (rounds * LOSS_UNIT)
-        magnitude = round((mean + (mean * mean + 1).sqrt()).ln() * MICRO)
+    magnitude = _round_asinh(abs(total_loss), rounds * LOSS_UNIT)
     return Micro(-magnitude if total_loss > 0 else magnitude)
+
+
+def _round_asinh(numerator: int, denominator: int) -> int:
+    """Return a fraction's asinh in millionths. Decimal is slow, so floats decide if their error cannot matter."""
+    if numerator < MAX_FLOAT_LOSS:
+        estimate = math.asinh(numerator / denominator) * MICRO
+        is_near_tie = abs(estimate % 1 - 0.5) < FLOAT_MARGIN
+        if not is_near_tie:
+            return round(estimate)
+    with localcontext(ARITHMETIC):
+        fraction = Decimal(numerator) / denominator
+        return round((fraction + (fraction * fraction + 1).sqrt()).ln() * MICRO)

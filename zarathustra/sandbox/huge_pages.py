@@ -13,7 +13,7 @@ from zarathustra.sandbox.support import load_libc
 HUGE_PAGE_BYTES: Final = 2 * 1024 * 1024
 MADV_HUGEPAGE: Final = 14
 MADV_COLLAPSE: Final = 25
-RESERVED_BYTES: Final = 6 * HUGE_PAGE_BYTES
+RESERVED_BYTES: Final = 3 * HUGE_PAGE_BYTES
 SMALL_PAGE_BYTES: Final = 64 * 1024  # of the reserve, for the zygote's own later allocations
 HOLE_SIZES: Final = tuple(1 << power for power in range(20, 3, -1))  # from 1 MiB to 16 bytes
 

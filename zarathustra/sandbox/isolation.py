@@ -17,7 +17,6 @@ import resource
 import signal
 import struct
 from dataclasses import dataclass
-from functools import cache
 
 from zarathustra.core.errors import Retry
 from zarathustra.core.reasons import Reason
@@ -57,6 +56,15 @@ class Limits:
     parent_sockets: frozenset[int] = frozenset()  # sockets on which it may receive descriptors from its parent
 
 
+@dataclass(frozen=True)
+class Restrictions:
+    """The arguments of the system calls that sandbox a process. A zygote builds them once for all its children."""
+
+    rlimits: dict[int, tuple[int, int]]  # soft and hard
+    ruleset: bytes | None  # None to go without Landlock
+    program: bytes  # the seccomp filter
+
+
 def die_with(parent: int) -> None:
     """Make the kernel kill this process when `parent` ends. Exit now if `parent` has ended already."""
     _prctl(PR_SET_PDEATHSIG, signal.SIGKILL)
@@ -75,34 +83,38 @@ def enter(limits: Limits, *, parent: int) -> None:
     Raises Retry(SANDBOX_UNAVAILABLE) if the system lacks a layer. The process is then only partly sandboxed and must
     exit.
     """
-    program = build_program(limits)
     if not limits.devices:
         _require_one_thread()
-    _limit_resources(limits)
-    _drop_root()
-    die_with(parent)  # must follow the change of user, which clears this setting
-    _prctl(PR_SET_DUMPABLE, 0)  # other processes of the same user cannot trace it or read its /proc files
-    _prctl(PR_SET_NO_NEW_PRIVS, 1)
-    is_landlock_optional = SECCOMP_ONLY_VARIABLE in os.environ and not limits.devices
-    if not is_landlock_optional or has_landlock():
-        _restrict_with_landlock()
-    _restrict_with_seccomp(program)
+    apply_restrictions(build_restrictions(limits), parent=parent)
 
 
-@cache
-def build_program(limits: Limits) -> bytes:
-    """Build and cache the seccomp filter.
+def build_restrictions(limits: Limits) -> Restrictions:
+    """Build the restrictions for a process of this one's present size.
 
-    A fork server (zygote) calls this before forking so that its children inherit it.
-
-    Raises Retry(SANDBOX_UNAVAILABLE) on an unsupported CPU architecture.
+    Raises Retry(SANDBOX_UNAVAILABLE) on an unsupported CPU architecture, or if Landlock is required and missing.
     """
     machine = platform.machine()
     if machine not in AUDIT_ARCH:
         raise _unavailable_error("no seccomp table for this architecture", machine=machine)
-    return build_filter(
+    program = build_filter(
         machine, has_randomness=limits.has_randomness, devices=limits.devices, parent_sockets=limits.parent_sockets
     )
+    is_landlock_optional = SECCOMP_ONLY_VARIABLE in os.environ and not limits.devices
+    ruleset = None if is_landlock_optional and not has_landlock() else build_ruleset(read_landlock_abi())
+    return Restrictions(_build_rlimits(limits), ruleset, program)
+
+
+def apply_restrictions(restrictions: Restrictions, *, parent: int) -> None:
+    """Like `enter`, for a process that is known to have one thread, as every process has after a fork."""
+    for kind, values in restrictions.rlimits.items():
+        resource.setrlimit(kind, values)
+    _drop_root()
+    die_with(parent)  # must follow the change of user, which clears this setting
+    _prctl(PR_SET_DUMPABLE, 0)  # other processes of the same user cannot trace it or read its /proc files
+    _prctl(PR_SET_NO_NEW_PRIVS, 1)
+    if restrictions.ruleset is not None:
+        _restrict_with_landlock(restrictions.ruleset)
+    _restrict_with_seccomp(restrictions.program)
 
 
 def _require_one_thread() -> None:
@@ -123,36 +135,34 @@ def _drop_root() -> None:
         raise _unavailable_error("cannot drop root; run the service as a plain user", error=error.strerror) from error
 
 
-def _limit_resources(limits: Limits) -> None:
+def _build_rlimits(limits: Limits) -> dict[int, tuple[int, int]]:
     # /proc/self/statm: size resident shared text lib data dirty, in pages
     with open("/proc/self/statm", "rb", buffering=0) as file:
         fields = [int(field) * resource.getpagesize() for field in file.read().split()]
-    for kind, limit in (
-        (resource.RLIMIT_AS, fields[0] + limits.memory_bytes),
-        (resource.RLIMIT_DATA, fields[5] + limits.memory_bytes),
-        (resource.RLIMIT_STACK, MAX_STACK_BYTES),
-        (resource.RLIMIT_CORE, 0),
-        (resource.RLIMIT_FSIZE, 0),
-        (resource.RLIMIT_NPROC, 0),
-        (resource.RLIMIT_MEMLOCK, 0),
-        (resource.RLIMIT_MSGQUEUE, 0),
-    ):
-        _set_rlimit(kind, limit, limit)
+    sizes = {
+        resource.RLIMIT_AS: fields[0] + limits.memory_bytes,
+        resource.RLIMIT_DATA: fields[5] + limits.memory_bytes,
+        resource.RLIMIT_STACK: MAX_STACK_BYTES,
+        resource.RLIMIT_CORE: 0,
+        resource.RLIMIT_FSIZE: 0,
+        resource.RLIMIT_NPROC: 0,
+        resource.RLIMIT_MEMLOCK: 0,
+        resource.RLIMIT_MSGQUEUE: 0,
+    }
+    rlimits = {kind: _cap_rlimit(kind, size, size) for kind, size in sizes.items()}
     if limits.cpu_seconds is not None:
-        _set_rlimit(resource.RLIMIT_CPU, limits.cpu_seconds, limits.cpu_seconds + 1)
+        rlimits[resource.RLIMIT_CPU] = _cap_rlimit(resource.RLIMIT_CPU, limits.cpu_seconds, limits.cpu_seconds + 1)
+    return rlimits
 
 
-def _set_rlimit(kind: int, soft: int, hard: int) -> None:
-    """Set an rlimit, capped at the current hard limit."""
+def _cap_rlimit(kind: int, soft: int, hard: int) -> tuple[int, int]:
+    """Return an rlimit's values, capped at the current hard limit."""
     ceiling = resource.getrlimit(kind)[1]
-    if ceiling != resource.RLIM_INFINITY:
-        soft, hard = min(soft, ceiling), min(hard, ceiling)
-    resource.setrlimit(kind, (soft, hard))
+    return (soft, hard) if ceiling == resource.RLIM_INFINITY else (min(soft, ceiling), min(hard, ceiling))
 
 
-def _restrict_with_landlock() -> None:
-    """Apply a Landlock ruleset that denies every access right that this kernel supports."""
-    attributes = build_ruleset(read_landlock_abi())
+def _restrict_with_landlock(attributes: bytes) -> None:
+    """Apply a Landlock ruleset that denies every access right in `attributes`."""
     ruleset = _libc.syscall(SYS_LANDLOCK_CREATE_RULESET, attributes, ctypes.c_size_t(len(attributes)), 0)
     if ruleset < 0:
         raise _unavailable_error("cannot create Landlock ruleset", errno=ctypes.get_errno())

@@ -12,6 +12,7 @@ import sys
 from collections.abc import Callable, Mapping, Set
 from contextlib import suppress
 from dataclasses import replace
+from functools import partial
 
 from zarathustra.core.errors import Retry
 from zarathustra.sandbox import isolation
@@ -38,7 +39,8 @@ def serve_sandboxed(
     """
     close_other_descriptors(descriptor, limits.devices)
     receiver, connection = Receiver(descriptor), socket.socket(fileno=descriptor)
-    enter_sandbox(descriptor, parent, greeting=greeting, limits=replace(limits, parent_sockets=frozenset({descriptor})))
+    limits = replace(limits, parent_sockets=frozenset({descriptor}))
+    enter_sandbox(descriptor, partial(isolation.enter, limits, parent=parent), encode_greeting(greeting))
     with connection, suppress(EOFError):
         while True:
             receiver.wait()
@@ -59,17 +61,17 @@ def _peek_descriptors(connection: socket.socket) -> list[int]:
     return descriptors.tolist()
 
 
-def enter_sandbox(descriptor: int, parent: int, *, greeting: Mapping[str, object], limits: isolation.Limits) -> None:
-    """Sandbox this process, then tell the parent in a first message (the greeting) that it is ready.
+def enter_sandbox(descriptor: int, enter: Callable[[], None], greeting: bytes) -> None:
+    """Sandbox this process with `enter`, then tell the parent in a first message (the greeting) that it is ready.
 
     If sandboxing fails, the greeting reports the cause and the process exits with status 1.
     """
     try:
-        isolation.enter(limits, parent=parent)
+        enter()
     except (Retry, OSError) as error:  # OSError: an rlimit cannot be set, or /proc cannot be read
         write_answer(descriptor, encode_greeting({"message": str(error)}))
         raise SystemExit(1) from error
-    write_answer(descriptor, encode_greeting(greeting))
+    write_answer(descriptor, greeting)
 
 
 def close_other_descriptors(descriptor: int, devices: Set[int] = frozenset()) -> None:

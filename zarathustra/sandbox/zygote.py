@@ -16,6 +16,7 @@ import signal
 import socket
 from collections import deque
 from collections.abc import Callable, Mapping, Sequence
+from functools import partial
 
 from zarathustra.sandbox import huge_pages, isolation
 from zarathustra.sandbox.frames import END, WAIT, encode_greeting, write_answer
@@ -23,6 +24,7 @@ from zarathustra.sandbox.worker import close_other_descriptors, enter_sandbox
 
 Serve = Callable[..., None]  # takes the child's descriptors
 MAX_DESCRIPTORS = 3  # a socket and two pipes
+CHILD_GREETING = encode_greeting({})
 
 # `os.fork` also resets the locks of other threads and reseeds `random`, which costs each child a millisecond of page
 # faults. A zygote has no other Python thread, and a child that needs `random` must seed it.
@@ -40,20 +42,20 @@ def serve_forked(
     """
     isolation.die_with(parent)
     close_other_descriptors(control)
-    isolation.build_program(limits)
     gc.freeze()  # a collection in a child would otherwise write to, and so copy, every page with objects
     huge_pages.fill_heap()
     huge_pages.collapse_memory()
     huge_pages.reserve_heap()
+    enter = partial(isolation.apply_restrictions, isolation.build_restrictions(limits), parent=os.getpid())
     write_answer(control, encode_greeting(greeting))
     with socket.socket(fileno=control) as connection:
-        zygote, children = os.getpid(), deque[int]()
+        children = deque[int]()
         while True:
             command, descriptors, _, _ = socket.recv_fds(connection, 1, MAX_DESCRIPTORS)
             if not command:
                 return
             if descriptors:
-                children.append(_start_child(connection, descriptors, zygote, serve, limits))
+                children.append(_start_child(connection, descriptors, enter, serve))
                 continue
             if command == END:
                 os.kill(children[0], signal.SIGKILL)
@@ -62,9 +64,7 @@ def serve_forked(
                 write_answer(control, bytes([os.WTERMSIG(status) if os.WIFSIGNALED(status) else 0]))
 
 
-def _start_child(
-    control: socket.socket, descriptors: Sequence[int], zygote: int, serve: Serve, limits: isolation.Limits
-) -> int:
+def _start_child(control: socket.socket, descriptors: Sequence[int], enter: Callable[[], None], serve: Serve) -> int:
     """Fork a child and return its pid. The child enters the sandbox, serves its descriptors, and never returns."""
     child: int = _fork()
     if child < 0:
@@ -72,7 +72,7 @@ def _start_child(
     if child == 0:
         try:
             control.close()
-            enter_sandbox(descriptors[0], zygote, greeting={}, limits=limits)
+            enter_sandbox(descriptors[0], enter, CHILD_GREETING)
             serve(*descriptors)
         finally:
             os._exit(0)

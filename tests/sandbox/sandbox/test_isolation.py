@@ -136,7 +136,7 @@ def test_landlock_alone_blocks_the_actions_that_its_version_covers(act: Callable
 
     def restrict() -> object:
         isolation._prctl(isolation.PR_SET_NO_NEW_PRIVS, 1)
-        isolation._restrict_with_landlock()
+        isolation._restrict_with_landlock(isolation.build_ruleset(support.read_landlock_abi()))
         return act()
 
     if support.read_landlock_abi() < since:
@@ -149,7 +149,7 @@ def test_landlock_leaves_no_descriptor_open() -> None:
     def restrict() -> int:
         os.close(0)
         isolation._prctl(isolation.PR_SET_NO_NEW_PRIVS, 1)
-        isolation._restrict_with_landlock()
+        isolation._restrict_with_landlock(isolation.build_ruleset(support.read_landlock_abi()))
         return os.dup(1)  # returns the lowest free descriptor
 
     assert run_in_fork(restrict).report == "0"

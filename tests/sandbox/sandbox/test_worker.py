@@ -101,7 +101,7 @@ def test_worker_that_cannot_enter_the_sandbox_reports_the_cause_and_exits(is_jai
             isolation.enter(LIMITS, parent=parent)
         else:
             threading.Thread(target=threading.Event().wait, daemon=True).start()
-        enter_sandbox(link, parent, greeting={}, limits=LIMITS)
+        enter_sandbox(link, lambda: isolation.enter(LIMITS, parent=parent), b"{}")
 
     with serve_in_fork(enter) as (link, child):
         cause = json.loads(read_answer(link.fileno()))["message"]

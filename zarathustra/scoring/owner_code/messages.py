@@ -2,8 +2,8 @@
 
     parent → child   job: random generator key 16 B | samples u32 | loss range f64, 0 for none |
                           row assignment key 16 B | round u16 | rounds u16, 0 for no assignment | is extended u8 |
-                          has a goal u8 | calls over pipes u8 | only compiles u8 | the next three parts' lengths,
-                          3 × u32 | the evaluator's file | its bytecode | the compiled packages |
+                          has a goal u8 | calls over pipes u8 | purpose u8 | the next three parts' lengths,
+                          3 × u32 | the evaluator's file | its bytecode | its packages' bytecode |
                           its data set, if it has one
     child → worker   CALL     noise u8 | arrays       noise is 1 for the stability check
     worker → child   OUTPUT   arrays
@@ -31,7 +31,8 @@ from zarathustra.formats.versions import find_package_format, has_packages
 from zarathustra.scoring.jobs import INTEGER
 from zarathustra.scoring.metrics import Round
 
-JOB_HEADER = struct.Struct("<16sId16sHH????III")
+JOB_HEADER = struct.Struct("<16sId16sHH???BIII")
+JOB_PARTS = 3  # whose lengths end the header
 MAX_MESSAGE_BYTES = 64 * 1024 * 1024  # a quarter of the child's memory
 WITH_PACKAGES = "WITH_PACKAGES"  # the environment variable that names a zygote's format with packages
 CPU_SECONDS = 5  # the child's limit, which does not include the model's time
@@ -49,6 +50,14 @@ class Kind(IntEnum):
 
 CALL_PREFIX, OUTPUT_PREFIX = bytes([Kind.CALL]), bytes([Kind.OUTPUT])
 COMPILED_PREFIX = CALL_PREFIX + b"\0"  # before the code of an evaluator, or of its packages
+
+
+class Purpose(IntEnum):
+    """The kind of a child's job. A child that compiles runs none of the owner's code."""
+
+    SCORE = 0
+    COMPILE_SOURCE = 1
+    COMPILE_PACKAGES = 2
 
 
 @dataclass(frozen=True)
@@ -81,9 +90,9 @@ class RoundJob:
     calls: int = MAX_CALLS  # maximum number of model calls; see `call_limits`
     is_extended: bool = False  # see `formats.python_evaluator`
     has_goal: bool = False
-    bytecode: bytes = b""  # of `source`; see `bytecode.dump_code`
-    only_compiles: bool = False  # asks for `bytecode`, and runs none of the owner's code
-    compiled: bytes = b""  # the code of an evaluator's packages; see `packed.rounds`
+    purpose: Purpose = Purpose.SCORE
+    source_bytecode: bytes = b""  # see `bytecode.dump_code`
+    package_bytecode: bytes = b""  # see `packed.rounds`
     uses_pipes: bool = False  # whether model calls go straight to the worker
 
     @property
@@ -102,18 +111,18 @@ def encode_round_job(job: RoundJob) -> tuple[bytes, bytes]:
     """Encode the job in two parts, so that the data set is not copied."""
     deal = job.deal or NO_DEAL
     dealt = deal.key, deal.number, deal.rounds
-    flags = job.is_extended, job.has_goal, job.uses_pipes, job.only_compiles
-    parts = job.source, job.bytecode, job.compiled
+    flags = job.is_extended, job.has_goal, job.uses_pipes, job.purpose
+    parts = job.source, job.source_bytecode, job.package_bytecode
     header = JOB_HEADER.pack(job.key, job.samples, job.loss_range or 0.0, *dealt, *flags, *map(len, parts))
     return b"".join((header, *parts)), job.data
 
 
 def parse_round_job(body: bytes) -> RoundJob:
-    *settings, source_length, bytecode_length, compiled_length = JOB_HEADER.unpack_from(body)
-    key, samples, loss_range, *dealt, is_extended, has_goal, uses_pipes, only_compiles = settings
+    fields = JOB_HEADER.unpack_from(body)
+    key, samples, loss_range, *dealt, is_extended, has_goal, uses_pipes, purpose = fields[:-JOB_PARTS]
     deal = Deal(*dealt)
-    starts = accumulate((JOB_HEADER.size, source_length, bytecode_length, compiled_length))
-    source, bytecode, compiled, data = (body[start:end] for start, end in pairwise((*starts, len(body))))
+    starts = accumulate((JOB_HEADER.size, *fields[-JOB_PARTS:]))
+    source, source_bytecode, package_bytecode, data = (body[start:end] for start, end in pairwise((*starts, len(body))))
     return RoundJob(
         key,
         samples,
@@ -123,9 +132,9 @@ def parse_round_job(body: bytes) -> RoundJob:
         deal if deal.rounds else None,
         is_extended=is_extended,
         has_goal=has_goal,
-        bytecode=bytecode,
-        only_compiles=only_compiles,
-        compiled=compiled,
+        purpose=Purpose(purpose),
+        source_bytecode=source_bytecode,
+        package_bytecode=package_bytecode,
         uses_pipes=uses_pipes,
     )
 

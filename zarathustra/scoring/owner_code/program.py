@@ -29,7 +29,14 @@ from zarathustra.sandbox.frames import Pipes, Receiver, write_answer
 from zarathustra.scoring.metrics import Round, score_losses, to_micro
 from zarathustra.scoring.owner_code.arrays import Array
 from zarathustra.scoring.owner_code.bytecode import FILE_NAME, dump_code, load_code
-from zarathustra.scoring.owner_code.messages import COMPILED_PREFIX, Kind, RoundJob, encode_result, parse_round_job
+from zarathustra.scoring.owner_code.messages import (
+    COMPILED_PREFIX,
+    Kind,
+    Purpose,
+    RoundJob,
+    encode_result,
+    parse_round_job,
+)
 from zarathustra.scoring.owner_code.model_calls import Exchange, call_model
 from zarathustra.scoring.owner_code.randomness import (
     build_philox,
@@ -57,7 +64,7 @@ def serve(descriptor: int, *pipe_descriptors: int, run: RunJob = run_job) -> Non
     """Run the job that arrives on `descriptor`, and respond with its result or the reason why it failed."""
     receiver = Receiver(descriptor)
     job = parse_round_job(receiver.read_answer())
-    if job.only_compiles:
+    if job.purpose is Purpose.COMPILE_SOURCE:
         run = _compile_evaluator
     if job.uses_pipes:
         with Pipes(*pipe_descriptors) as pipes:  # closing them tells the worker that the round is over
@@ -138,7 +145,7 @@ def _execute(job: RoundJob, model: Model, given: Mapping[str, object] | None = N
     module = sys.modules[MODULE_NAME] = ModuleType(MODULE_NAME)  # a dataclass looks up its module
     names = vars(module)
     names.update(given or {})
-    exec(load_code(job.source, job.bytecode), names)  # noqa: S102  (operators run this in the sandbox)
+    exec(load_code(job.source, job.source_bytecode), names)  # noqa: S102  (operators run this in the sandbox)
     if "GRID" in names and not job.is_extended:
         model = round_inputs_and_outputs(model, names["GRID"])
     return names["evaluate"](model, np.random.Generator(build_philox(job.key)), *_list_data_arguments(job))

@@ -19,7 +19,14 @@ from zarathustra.sandbox.process import Child, SandboxedProcess, start_sandboxed
 from zarathustra.scoring.jobs import ScoringJob
 from zarathustra.scoring.metrics import NANO, Round, build_failed_round, join_rounds, validate_stability
 from zarathustra.scoring.owner_code.conversation import ENDED, CallModel, Conversation, PipedModel
-from zarathustra.scoring.owner_code.messages import COMPILED_PREFIX, OUTPUT_PREFIX, WITH_PACKAGES, Deal, RoundJob
+from zarathustra.scoring.owner_code.messages import (
+    COMPILED_PREFIX,
+    OUTPUT_PREFIX,
+    WITH_PACKAGES,
+    Deal,
+    Purpose,
+    RoundJob,
+)
 from zarathustra.scoring.worker_environment import PINS
 from zarathustra.telemetry.status_line import report_rounds
 
@@ -32,7 +39,7 @@ ENVIRONMENT: Mapping[str, str] = {
 }
 ROUND_SECONDS = 10.0  # wall-clock limit for one round, including the model's time
 CALL_SECONDS = 0.05  # extra time for each call that the evaluator declares beyond the default number
-MAX_COMPILED_EVALUATORS = 8  # anyone can publish more of them
+MAX_COMPILED_EVALUATORS = 8  # bounds the cache, because anyone can publish a project
 
 # Memory depends on the machine, and a slice's sample budget on how the rounds are sliced.
 UNSKIPPABLE_REASONS = frozenset({Reason.MEMORY, Reason.TOO_EXPENSIVE})
@@ -150,11 +157,12 @@ class OwnerCode:
         with one of `MACHINE_REASONS` if this machine cannot finish the round. Exceptions from `model` propagate.
         """
         if job.source not in self._bytecode:
-            request = RoundJob(bytes(16), samples=1, loss_range=None, source=job.source, only_compiles=True)
-            self._bytecode[job.source] = await self._fetch_compiled(request, model_seconds)
-        return await self._run_child(replace(job, bytecode=self._bytecode[job.source]), model, model_seconds)
+            request = RoundJob(bytes(16), samples=1, loss_range=None, source=job.source, purpose=Purpose.COMPILE_SOURCE)
+            self._bytecode[job.source] = await self._compile(request)
+        seconds = compute_round_seconds(job.calls, self._round_seconds) + model_seconds
+        return await self._run_child(replace(job, source_bytecode=self._bytecode[job.source]), model, seconds)
 
-    async def _fetch_compiled(self, request: RoundJob, model_seconds: float) -> bytes:
+    async def _compile(self, request: RoundJob) -> bytes:
         """Return the code that a child compiles, which only sandboxed processes may parse.
 
         That child runs none of the owner's code, so no round can change what a later one gets.
@@ -165,15 +173,12 @@ class OwnerCode:
             messages.append(message.removeprefix(COMPILED_PREFIX))
             return OUTPUT_PREFIX
 
-        await self._run_child(replace(request, calls=1), receive, model_seconds)
+        await self._run_child(replace(request, calls=1), receive, ROUND_SECONDS)
         return b"".join(messages)
 
-    async def _run_child(
-        self, job: RoundJob, model: CallModel | PipedModel, model_seconds: float
-    ) -> tuple[Round, Micro]:
+    async def _run_child(self, job: RoundJob, model: CallModel | PipedModel, seconds: float) -> tuple[Round, Micro]:
         zygote = await self.start()
         conversation = Conversation(job)
-        seconds = compute_round_seconds(job.calls, self._round_seconds) + model_seconds
         has_ended = False
         try:
             async with asyncio.timeout(seconds):
@@ -202,14 +207,15 @@ class PackedCode(OwnerCode):
     def __init__(self, package_format: str, *, module: str, environment: Mapping[str, str], interpreter: str) -> None:
         environment = {**environment, WITH_PACKAGES: package_format}
         super().__init__(module=module, environment=environment, interpreter=interpreter)
-        self._data = self._compiled = b""  # of the last job
+        self._data = self._package_bytecode = b""  # of the last job
 
     async def run_round(
         self, job: RoundJob, model: CallModel | PipedModel, *, model_seconds: float = 0.0
     ) -> tuple[Round, Micro]:
         if job.data != self._data:
-            self._compiled, self._data = await self._fetch_compiled(job, model_seconds), job.data
-        job = replace(job, compiled=self._compiled)
+            self._package_bytecode = await self._compile(replace(job, purpose=Purpose.COMPILE_PACKAGES))
+            self._data = job.data
+        job = replace(job, package_bytecode=self._package_bytecode)
         return await super().run_round(job, model, model_seconds=model_seconds)
 
 

@@ -15,7 +15,7 @@ from zarathustra.formats.packages.contents import open_packages
 from zarathustra.formats.python_imports import is_scipy
 from zarathustra.scoring.owner_code import program
 from zarathustra.scoring.owner_code.bytecode import FILE_NAME
-from zarathustra.scoring.owner_code.messages import RoundJob
+from zarathustra.scoring.owner_code.messages import Purpose, RoundJob
 from zarathustra.scoring.owner_code.model_calls import Exchange
 from zarathustra.scoring.owner_code.packed.files import ROOT
 from zarathustra.scoring.owner_code.packed.importer import PackedImporter, compile_file
@@ -49,10 +49,10 @@ def warm_up(package_format: str) -> None:
 
 
 def run_job(job: RoundJob, exchange: Exchange) -> bytes:
-    """Run a round. A job without compiled code asks for that code instead, which travels as its only model call."""
-    if not job.compiled:
+    """Run a round, or compile the packages for all rounds."""
+    if job.purpose is Purpose.COMPILE_PACKAGES:
         return program.send_compiled(_compile_packages(job.data), exchange)
-    compiled = marshal.loads(job.compiled)  # noqa: S302  (in the sandbox)
+    compiled = marshal.loads(job.package_bytecode)  # noqa: S302  (in the sandbox)
     return run_round(job, exchange, PackedImporter(open_packages(job.data), compiled, RULES[job.package_format]))
 
 

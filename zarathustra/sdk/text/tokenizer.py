@@ -130,4 +130,5 @@ def _spell_category(category: str) -> str:
 @cache
 def _list_categories() -> str:
     """Return the first letter of each code point's general category."""
-    return "".join(map(unicodedata.category, map(chr, range(sys.maxunicode + 1))))[::2]
+    categories = "".join(map(unicodedata.category, map(chr, range(sys.maxunicode + 1))))
+    return categories[::2]  # each has two letters

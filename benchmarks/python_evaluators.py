@@ -24,6 +24,7 @@ import psutil
 import torch
 
 import zarathustra
+from benchmarks.untuned_evaluators import write_untuned
 from tests.kit.paths import ROOT
 from zarathustra.core.types import Seed
 from zarathustra.formats.score_scale import find_score_scale
@@ -85,11 +86,12 @@ def read_cpu_seconds() -> float:
 
 
 def iter_sources(scratch: Path) -> Iterator[Path]:
-    """Yield the examples' folders, and a copy of the pendulum's with longer episodes."""
+    """Yield the examples' folders, a copy of the pendulum's with longer episodes, and two that are no examples."""
     yield from (EXAMPLES / name for name in ("burgers", "decoder", "heating", "pendulum"))
     file = shutil.copytree(EXAMPLES / "pendulum", scratch / "pendulum-500") / "evaluator.py"
     file.write_text(file.read_text() + "STEPS = CALLS = 500\n")
     yield file.parent
+    yield from write_untuned(scratch)
 
 
 def create_project(source: Path, folder: Path) -> Any:

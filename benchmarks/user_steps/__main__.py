@@ -52,7 +52,7 @@ async def compare_all(workloads: list[Workload], scale: int, folder: Path) -> No
 
 
 async def compare(workload: Workload, scale: int, network: LocalNetwork) -> tuple[int, Path]:
-    """Print a workload's times in Python, as commands and in its peer. Return the last project's id and files."""
+    """Print a workload's times beside those of the user's own library. Return the last project's id and files."""
     names = [IMPORTS, *(step.name for step in workload.owner_steps + workload.list_contributor_steps(0))]
     for seed, (label, run) in enumerate({"Python": run_session, "command": run_commands}.items()):
         folder = network.create_folder()

@@ -148,6 +148,9 @@ async def test_one_command_puts_the_prize_into_the_wallet(network: Network) -> N
 
     run, contest = network.run, await network.publish(f"{INIT} --prize '500 USDC'")
     assert "--pay-to YOUR_WALLET" in network.read_brief()
+    early = await run("ada", "submission dry-run 1 good.txt")
+    (score,) = re.findall(r"RMSE [\d.]+", early)
+    assert re.search(rf"score {score} on \S+ training rows \(baseline", early)
     entered = await run("ada", f"submission submit 1 good.txt --pay-to {WALLET} --note '60 trees'")
     assert f"prize goes to {WALLET}" in entered
     assert "You do not have to come back, as long as" in entered

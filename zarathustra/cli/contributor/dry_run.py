@@ -83,7 +83,10 @@ def dry_run(
     measure = trial.measure or UNKNOWN_MEASURE
     gain = to_proven_gain(measure, trial.gain_lower_bound, trial.champion_score) if trial.outcome in SCORED else None
     document = add_amounts({**document, **describe_metric(measure), "proven_gain": gain})
-    rows |= {"score": model.check.describe()} if model.check else {}
+    if model.check:
+        if trial.outcome is Outcome.NONE:  # the trial has scored the same two models, but on other training rows
+            rows = {name: text for name, text in rows.items() if name not in ("baseline", "your model")}
+        rows["score"] = model.check.describe()
     rows |= {"size": trial.usage.describe()} if trial.usage and model.usage else {}
     indent = max(map(len, rows)) + 2
     echo_command_result(document, {name: wrap(text, indent=indent) for name, text in rows.items()}, as_json=as_json)

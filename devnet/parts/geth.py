@@ -24,6 +24,7 @@ from devnet.parts.chain import HOST, ChainError, DevelopmentChain
 from devnet.parts.funding import FAUCET_KEY, open_faucet, top_up
 from devnet.running.children import LOG_TAIL_BYTES
 from services.chain.genesis import build_genesis
+from services.chain.geth import LAZY_KZG
 from zarathustra.chain.nodes.quantities import format_data, format_quantity, parse_quantity
 from zarathustra.chain.nodes.rpc import HttpRpc, Rpc
 from zarathustra.core.errors import Retry
@@ -186,7 +187,7 @@ def _build_command(binary: Path, data: Path, port: int) -> list[str]:
 
 def _clean_environment(environment: Mapping[str, str]) -> dict[str, str]:
     """Return only the variables that geth needs. It would read flags from others, such as GETH_HTTP_PORT."""
-    return {name: environment[name] for name in ("PATH", "HOME", "TMPDIR") if name in environment}
+    return {name: environment[name] for name in ("PATH", "HOME", "TMPDIR") if name in environment} | LAZY_KZG
 
 
 async def _fetch_block_number(rpc: Rpc) -> int:

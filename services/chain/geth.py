@@ -28,6 +28,8 @@ OPTIONS: Final = (
     *(f"--{name}={GAS_PRICE}" for name in ("miner.gasprice", "txpool.pricelimit", "gpo.maxprice")),
     *(f"--miner.gaslimit={GAS_LIMIT}", "--txpool.nolocals", "--datadir.minfreedisk=0"),
 )
+# Loading the cryptography for blobs takes three CPU seconds. This is no flag, because a geth without it must start too.
+LAZY_KZG: Final = {"GETH_CRYPTO_KZG_LAZY": "true"}
 
 
 class GethRpc(Rpc):
@@ -112,7 +114,7 @@ class Geth:
     async def _spawn(self, *arguments: str, stdout: int | None = None) -> asyncio.subprocess.Process:
         """Start geth so that it dies with us. It gets none of our variables, from which it would read flags."""
         command = ("setpriv", "--pdeathsig=KILL", self._program, "--verbosity=2", "--log.format=json", *arguments)
-        environment = {"PATH": os.environ.get("PATH", os.defpath), "HOME": str(self._folder.parent)}
+        environment = {"PATH": os.environ.get("PATH", os.defpath), "HOME": str(self._folder.parent), **LAZY_KZG}
         return await asyncio.create_subprocess_exec(*command, env=environment, stdout=stdout, start_new_session=True)
 
 

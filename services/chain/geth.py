@@ -28,7 +28,7 @@ OPTIONS: Final = (
     *(f"--{name}={GAS_PRICE}" for name in ("miner.gasprice", "txpool.pricelimit", "gpo.maxprice")),
     *(f"--miner.gaslimit={GAS_LIMIT}", "--txpool.nolocals", "--datadir.minfreedisk=0"),
 )
-# Loading the cryptography for blobs takes three CPU seconds. This is no flag, because a geth without it must start too.
+# Loading the cryptography for blobs takes three CPU seconds. An older geth ignores this variable, but not its flag.
 LAZY_KZG: Final = {"GETH_CRYPTO_KZG_LAZY": "true"}
 
 

@@ -21,7 +21,6 @@ from tests.kit.chain.anvil import mine
 from tests.kit.chain.competition import PRIZE_ARTEFACTS, Contest
 from tests.kit.chain.market import ETHER, SALT, Verdict
 from tests.kit.scoring.holdout import build_rows
-from tests.kit.waiting import until
 from zarathustra.chain.nodes.rpc import Rpc
 from zarathustra.core.competition import Phase
 from zarathustra.core.promotion import ModelRun
@@ -258,23 +257,12 @@ async def finish(running: RunningRelayer, contest: Contest) -> None:
 
 
 async def let_the_relayer_win(contest: Contest) -> None:
-    """Wait for the relayer's claim and its reveal, and verify the model."""
-
-    async def is_claimed() -> bool:
-        return bool((await contest.fetch()).claims)
-
-    async def is_revealed() -> bool:
-        return (await contest.fetch()).phase is Phase.VERIFICATION
-
-    await until(is_claimed)
+    """Wait for the relayer's claim and its reveal, verify the model, and wait until the relayer has settled."""
+    await contest.wait_for(lambda competition: competition.claims > 0)
     await contest.end_claims()
-    await until(is_revealed)
+    await contest.wait_for(lambda competition: competition.phase is Phase.VERIFICATION)
     await contest.verify()
-
-    async def is_won() -> bool:
-        return (await contest.fetch()).phase is Phase.WON
-
-    await until(is_won)
+    await contest.wait_for(lambda competition: competition.phase is Phase.WON)
 
 
 async def win_prize(running: RunningRelayer, contest: Contest, entrant: FreeEntrant) -> None:

@@ -21,11 +21,12 @@ from structlog.testing import capture_logs
 
 from devnet.parts.anvil import Anvil
 from devnet.token import USDC_MIN_FEE, deploy_usdc
+from tests.kit.chain.anvil import until_mined
 from tests.kit.chain.competition import Contest, prepare_contest
 from tests.kit.chain.market import ACCOUNTS, ETHER, OWNER, TestMarket, Verdict
 from tests.kit.command_line import PASSWORD
 from tests.kit.portable_python import run_portably, unpack_client
-from tests.kit.relayer import RELAYER, run_relayer
+from tests.kit.relayer import RELAYER, let_the_relayer_win, run_relayer
 from tests.kit.store.stores import serve_store
 from tests.kit.waiting import until
 from tests.kit.wording import find_model_words
@@ -34,7 +35,6 @@ from zarathustra.chain.abi import MODEL_SUBMISSION
 from zarathustra.chain.contracts import SendingContract
 from zarathustra.chain.tokens import fetch_token_balance
 from zarathustra.cli.main import cli
-from zarathustra.core.competition import Phase
 from zarathustra.core.errors import Invalid
 from zarathustra.core.formatting.dates import format_date
 from zarathustra.formats.versions import OPT_IN_FORMATS
@@ -128,20 +128,6 @@ def train(file: str, trees: int) -> None:
     model.booster_.save_model(file)
 
 
-async def verify_best_claim(contest: Contest) -> None:
-    async def is_claimed() -> bool:
-        return (await contest.fetch()).claims > 0
-
-    async def is_revealed() -> bool:
-        return (await contest.fetch()).phase is Phase.VERIFICATION
-
-    await until(is_claimed)
-    await contest.end_claims()
-    await until(is_revealed)
-    await contest.verify()
-    await contest.owner.holdout.send_if_due("settle", 1)
-
-
 async def test_one_command_puts_the_prize_into_the_wallet(network: Network) -> None:
     async def is_paid() -> bool:
         return await fetch_token_balance(contest.market.rpc, network.token, bytes.fromhex(WALLET[2:])) == 500 * 10**6
@@ -159,8 +145,8 @@ async def test_one_command_puts_the_prize_into_the_wallet(network: Network) -> N
     assert "at most 200" in await run("ada", f"submission submit 1 poor.txt --note {'x' * 201}", status=1)
     worse = await run("ada", f"submission submit 1 poor.txt --force --pay-to {WALLET}")
     await network.release(contest)
-    await verify_best_claim(contest)
-    await until(is_paid)
+    await let_the_relayer_win(contest)
+    await until_mined(contest.market.rpc, is_paid)
     assert f"a prize of 500 USDC, which has been paid out to {WALLET}" in await run("ada", "submission resume")
     await run("visitor", "project export 1 hub --hugging-face")
     await run("visitor", "project predict hub waves.csv")
@@ -251,15 +237,12 @@ async def test_entrant_without_a_key_or_coins_sees_its_place_and_receives_the_pr
     assert [row["name"] for row in public["rows"]] == ["Ada", ""]
     assert "labels are secret" in await run("bob", "project leaderboard 1 --verify", status=1)
 
-    async def is_claimed() -> bool:
-        return (await contest.fetch()).claims > 0
-
     await network.release(contest)
-    await until(is_claimed)  # the relayer has the entry, although Ada has named no wallet
+    await contest.wait_for(lambda competition: competition.claims > 0)  # although Ada has named no wallet
     assert "with its own bond. You can go offline" in await run("ada", "submission resume")
     assert "ranking place 2 of 2" in await run("bob", "submission resume")
 
-    await verify_best_claim(contest)
+    await let_the_relayer_win(contest)
     assert "`zarathustra account withdraw --token USDC --to ADDRESS`" in await run("ada", "submission resume")
     assert "--to" in await run("ada", "account withdraw --token USDC", status=1)
     assert "withdrawn 500 USDC" in await run("ada", f"account withdraw --token USDC --to {WALLET}")
@@ -290,7 +273,7 @@ async def test_no_command_or_file_calls_predictions_a_model(network: Network) ->
     project = load_project(Path("guess"))
     contest = replace(network.contest, artefacts=project.artefacts, test_set=project.test_set)
     assert find_model_words(await network.release(contest)) == []
-    await verify_best_claim(contest)
+    await let_the_relayer_win(contest)
     await run("ada", "submission resume", "submission show 1 0", "submission show 1 2", *looking)
     for name in ("guess/terms.toml", "guess/metadata.json", "entry/brief.md"):
         assert find_model_words((contest.folder / name).read_text()) == [], name
@@ -345,7 +328,7 @@ async def test_secret_and_model_file_win_from_a_fresh_notebook_without_linux(net
     assert "60 trees" in claimed
     assert (tmp_path / "zarathustra-secret.txt").read_text()[-40:-20] not in entered + claimed
 
-    await verify_best_claim(contest)
+    await let_the_relayer_win(contest)
     await network.run("third", "account restore zarathustra-secret.txt")
     [row] = json.loads(await network.run("third", "project leaderboard 1 --json"))["teams"]
     assert row["members"] == ["Ada", "Bob"]

@@ -10,10 +10,11 @@ from pathlib import Path
 import pytest
 
 from services.portal.client_wheel import WHEEL_PATH, build_wheel
-from tests.chain.cli.test_free_entry import INIT, WALLET, Network, network, verify_best_claim  # noqa: F401  a fixture
+from tests.chain.cli.test_free_entry import INIT, WALLET, Network, network  # noqa: F401  a fixture
+from tests.kit.chain.anvil import until_mined
 from tests.kit.notebooks import NOTEBOOKS, Notebook
+from tests.kit.relayer import let_the_relayer_win
 from tests.kit.terminal import STEP_SECONDS
-from tests.kit.waiting import until
 from tools.environments import create_environment, list_installed, resolve_lowest
 from tools.real_parts import NoPartError, install_python
 from zarathustra.chain.tokens import fetch_token_balance
@@ -76,8 +77,8 @@ async def test_client_trains_converts_enters_and_wins(python: Path, network: Net
     assert "place 1 of 1" in entered
     await run("python", "-c", CELL)
     await network.release(contest)
-    await verify_best_claim(contest)
-    await until(is_paid)
+    await let_the_relayer_win(contest)
+    await until_mined(contest.market.rpc, is_paid)
     await run("zarathustra", "project", "export", "1", "winner.onnx")
 
     # Unlike a free entrant, a host opens a keystore and signs transactions.

@@ -13,6 +13,7 @@ from markdown_it import MarkdownIt
 from services.relayer import win_notes
 from tests.chain.cli.test_continuous import run  # noqa: F401  a fixture
 from tests.chain.sdk.submissions.test_full_queue import Queue
+from tests.kit.chain.anvil import until_mined
 from tests.kit.chain.market import ACCOUNTS, CONTRIBUTOR, ETHER, IMPROVED, OWNER, Verdict
 from tests.kit.chain.winner_keys import certify_and_publish
 from tests.kit.command_line import open_api, run_command
@@ -21,7 +22,6 @@ from tests.kit.portal.relayer import serve_relayer
 from tests.kit.posts import MARKUP
 from tests.kit.relayer import run_relayer
 from tests.kit.runbooks import create_denylist
-from tests.kit.waiting import until
 from zarathustra.core.errors import Invalid
 from zarathustra.relaying.win_notes import WinNotes, put_win_note
 from zarathustra.sdk.network.client import open_client
@@ -57,7 +57,7 @@ class World:
 
     async def win(self):
         champion, challenger, proven = map(build_artefacts().spec.measure.to_score, (1, 0.5, 0.6))
-        await until(self.market.tasks.fetch_open_tasks)
+        await until_mined(self.market.rpc, self.market.tasks.fetch_open_tasks)
         scores = {"champion_score": champion, "challenger_score": challenger, "gain_lower_bound": proven - champion}
         network = load_network_file(self.folder / "network.json").network
         return (await certify_and_publish(self.market, network, replace(IMPROVED, **scores))).task_id

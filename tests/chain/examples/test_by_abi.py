@@ -11,9 +11,10 @@ from pathlib import Path
 import pytest
 
 from devnet.parts.anvil import Anvil
+from tests.kit.chain.anvil import until_mined
 from tests.kit.chain.market import ACCOUNTS, BOND, CONTRIBUTOR, IMPROVED, WORSE, TestMarket, Verdict, make_params
 from tests.kit.paths import ROOT
-from tests.kit.waiting import until, within
+from tests.kit.waiting import within
 from zarathustra.chain.contracts import COIN
 from zarathustra.chain.deployments.deployment import dump_record
 from zarathustra.core.types import Address, ProjectId, Wei
@@ -121,7 +122,7 @@ async def test_example_completes_a_submission_in_either_currency(
         async def is_revealed() -> bool:
             return ended.done() or await prepared.has_open_task()
 
-        await until(is_revealed)
+        await until_mined(market.rpc, is_revealed)
         if not ended.done():
             await prepared.market.certify(verdict)
         output, _ = await within(ended)

@@ -284,7 +284,7 @@ async def reach_free_claim(client: Programs, contest: Contest) -> None:
     await client.use_sdk("await release_test_set(client, 1, rows)", rows=test_set)
     [scores] = await score_test_set(contest.artefacts, test_set, [MODEL])
     await contest.end_check(Verdict(scores.code, scores.champion_score, scores.champion_score))
-    await until(lambda: contest.reader.holdout.fetch_claims(1))
+    await contest.wait_for(lambda competition: competition.claims > 0)
     [claim] = await contest.reader.holdout.fetch_claims(1)
     assert (claim.payer, claim.gain) == (RELAYER, scores.gain_lower_bound)
 

@@ -7,6 +7,7 @@ from collections.abc import AsyncIterator, Awaitable, Callable
 from contextlib import asynccontextmanager, suppress
 from typing import Any
 
+from tests.kit.waiting import until
 from zarathustra.chain.nodes.answers import Refused
 from zarathustra.chain.nodes.rpc import Rpc
 from zarathustra.runtime.stopping import pause
@@ -24,6 +25,24 @@ async def mine(rpc: Rpc, blocks: int = 1) -> None:
         await rpc.call("anvil_mine", hex(min(MINED_AT_ONCE, blocks - start)))
 
 
+async def until_mined(rpc: Rpc, condition: Callable[[], Awaitable[bool]]) -> None:
+    """Wait until another task's transaction has made `condition` true, and its block is stored.
+
+    anvil shows a block's state before it stores the block. Until then, a later read can return the older state again.
+    The transaction leaves the mempool afterwards.
+    """
+
+    async def is_mempool_empty() -> bool:
+        return await _count_pending(rpc) == 0
+
+    await until(condition)
+    await until(is_mempool_empty)
+
+
+async def _count_pending(rpc: Rpc) -> int:
+    return int((await rpc.call("txpool_status"))["pending"], 16)
+
+
 @asynccontextmanager
 async def mine_pending(rpc: Rpc, mine_block: Callable[[Rpc], Awaitable[None]] = mine) -> AsyncIterator[None]:
     """Turn automining off, and mine a block whenever a transaction is pending within the context.
@@ -34,7 +53,7 @@ async def mine_pending(rpc: Rpc, mine_block: Callable[[Rpc], Awaitable[None]] = 
 
     async def keep_mining() -> None:
         while not stop.is_set():
-            if int((await rpc.call("txpool_status"))["pending"], 16):
+            if await _count_pending(rpc):
                 await mine_block(rpc)
             await pause(stop, POLL_S)
 

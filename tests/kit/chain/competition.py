@@ -3,13 +3,14 @@
 The test acts as the operators and the keepers, and controls the chain's clock.
 """
 
-from collections.abc import AsyncIterator
+from collections.abc import AsyncIterator, Callable
 from contextlib import asynccontextmanager
 from dataclasses import dataclass, replace
 from pathlib import Path
 
 from tests.kit.chain.accounts import TERMS as ORDINARY_TERMS
 from tests.kit.chain.accounts import open_account
+from tests.kit.chain.anvil import until_mined
 from tests.kit.chain.market import ACCOUNTS, ETHER, OWNER, TestMarket, Verdict
 from tests.kit.drop_box import serve_drop_box
 from tests.kit.scoring.artefacts import SQUARE, square_parameters
@@ -88,6 +89,14 @@ class Contest:
     async def fetch(self) -> Competition:
         return await self.reader.holdout.fetch_competition(self.project_id)
 
+    async def wait_for(self, condition: Callable[[Competition], bool]) -> None:
+        """Wait until a transaction from another task has brought the competition into this state."""
+
+        async def holds() -> bool:
+            return condition(await self.fetch())
+
+        await until_mined(self.market.rpc, holds)
+
     async def add_deadline(self, terms: Terms) -> Terms:
         return replace(terms, deadline=(await fetch_head(self.market.rpc)).timestamp_s + REGISTRATION_SECONDS)
 
@@ -134,7 +143,9 @@ class Contest:
 
     async def verify(self) -> Scores:
         """Score the revealed model and post the operators' certificate."""
-        cid = await self.reader.market.fetch_parameters_cid(self.project_id, (await self.fetch()).index)
+        competition = await self.fetch()
+        assert competition.phase is Phase.VERIFICATION  # otherwise the index is the baseline's
+        cid = await self.reader.market.fetch_parameters_cid(self.project_id, competition.index)
         model = await self.market.artefacts.fetch(cid, max_bytes=MAX_PARAMETERS_BYTES)
         [scores] = await score_test_set(self.artefacts, self.test_set, [model])
         numbers = scores.champion_score, scores.challenger_score, scores.gain_lower_bound

@@ -15,7 +15,7 @@ from tests.kit.chain.competition import BEST, PRIZE_ARTEFACTS, PRIZE_TERMS, TERM
 from tests.kit.chain.market import TestMarket, Verdict, deploy_release, open_market
 from tests.kit.scoring.holdout import TEST_SET
 from tests.kit.store.stores import serve_store
-from tests.kit.waiting import until, within
+from tests.kit.waiting import within
 from zarathustra.chain.contract_releases import FOURTH, THIRD
 from zarathustra.chain.nodes.rpc import HttpRpc
 from zarathustra.core.competition import Phase
@@ -187,16 +187,13 @@ async def test_own_node_replaces_the_upload_service_only_if_a_gateway_serves_the
 
 
 async def test_colleague_releases_again_after_an_unavailable_check_until_the_budget_is_spent(prepared: Contest) -> None:
-    async def is_checking(number: int) -> bool:
-        return (await contest.fetch()).details.checks == number
-
     contest = await replace(prepared, artefacts=PRIZE_ARTEFACTS).publish(replace(PRIZE_TERMS, budget=4 * TERMS.fee))
     await contest.register(0, BEST)
     await contest.warp((await contest.fetch()).release_from)
     colleague = contest.entrant(1)
     releasing = asyncio.create_task(release_test_set(colleague, contest.project_id, TEST_SET, wait=True))
     for number in (1, 2):
-        await until(lambda number=number: is_checking(number))
+        await contest.wait_for(lambda competition, number=number: competition.details.checks == number)
         await contest.end_check(UNAVAILABLE)
     with pytest.raises(Invalid, match="top-up 1 --budget"):
         await within(releasing)

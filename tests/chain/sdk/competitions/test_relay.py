@@ -7,12 +7,20 @@ from dataclasses import replace
 import pytest
 import pytest_asyncio
 
+from tests.kit.chain.anvil import until_mined
 from tests.kit.chain.competition import BAD, BEST, GOOD, PRIZE_TERMS, Contest, prepare_contest
 from tests.kit.chain.market import ETHER, TestMarket
 from tests.kit.entrants import Entrants
-from tests.kit.relayer import BOARD_ARTEFACTS, LABELS, RELAYER, RunningRelayer, release_with_real_check, run_relayer
-from tests.kit.waiting import until
-from zarathustra.core.competition import Phase, Stage
+from tests.kit.relayer import (
+    BOARD_ARTEFACTS,
+    LABELS,
+    RELAYER,
+    RunningRelayer,
+    let_the_relayer_win,
+    release_with_real_check,
+    run_relayer,
+)
+from zarathustra.core.competition import Stage
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.relaying.responses import Baseline
 from zarathustra.sdk.competitions.entrant import entering, registrar, relay
@@ -77,12 +85,6 @@ async def test_funded_account_pays_its_own_way_and_is_ranked_unless_it_is_privat
 
 
 async def test_model_left_with_the_relayer_wins_while_its_author_is_away(contest):
-    async def is_revealed() -> bool:
-        return (await contest.fetch()).phase is Phase.VERIFICATION
-
-    async def is_claimed() -> bool:
-        return (await contest.fetch()).claims > 0
-
     async def is_paid() -> bool:
         return await contest.reader.market.fetch_balance(WALLET) >= PRIZE_TERMS.guaranteed
 
@@ -93,12 +95,8 @@ async def test_model_left_with_the_relayer_wins_while_its_author_is_away(contest
         assert "could register a copy and take the prize" in entrants.warnings
         assert "You do not have to come back" in (await entrants.resume(0)).status
         await release_with_real_check(contest)
-        await until(is_claimed)
-        await contest.end_claims()
-        await until(is_revealed)
-        await contest.verify()
-        await contest.owner.holdout.send_if_due("settle", 1)
-        await until(is_paid)
+        await let_the_relayer_win(contest)
+        await until_mined(contest.market.rpc, is_paid)
         assert [(await entrants.resume(number)).stage for number in (0, 1)] == [Stage.WON, Stage.OUTRANKED]
 
 

@@ -7,7 +7,7 @@ import pytest
 
 from devnet.example import load_artefacts
 from tests.kit.chain.accounts import TERMS, open_account, publish
-from tests.kit.chain.anvil import mine
+from tests.kit.chain.anvil import mine, until_mined
 from tests.kit.chain.hooked_rpc import HookedRpc
 from tests.kit.chain.market import (
     ACCOUNTS,
@@ -190,7 +190,7 @@ async def test_model_is_uploaded_only_once_its_task_opens_on_the_first_release(
         stored = await market.reader.fetch_stored_submission(scene.ticket.project_id, scene.index)
         return stored.status is SubmissionStatus.REVEALED
 
-    await until(is_revealed)
+    await until_mined(market.rpc, is_revealed)
     await market.certify(verdict)
     await market.owner_market.advance(scene.ticket.project_id, 1)
     await showing

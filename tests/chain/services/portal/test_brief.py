@@ -14,13 +14,14 @@ import pytest
 from devnet.example import load_artefacts
 from devnet.parts.anvil import Anvil
 from tests.kit.chain.accounts import TERMS
+from tests.kit.chain.anvil import until_mined
 from tests.kit.chain.market import ACCOUNTS, IMPROVED, OWNER, TestMarket, Verdict
 from tests.kit.drop_box import serve_drop_box
 from tests.kit.paths import ROOT
 from tests.kit.portal.live import open_live_site
 from tests.kit.portal.site import Site
 from tests.kit.store.stores import serve_store
-from tests.kit.waiting import until, within
+from tests.kit.waiting import within
 from zarathustra.sdk.network.client import open_client
 from zarathustra.sdk.network.config import PROCESSOR_ENGINES, NetworkFile
 from zarathustra.sdk.publishing.owner import publish_project
@@ -94,7 +95,7 @@ async def test_following_the_brief_exactly_earns_the_reward(market: TestMarket, 
         async def is_revealed() -> bool:
             return entering.done() or bool(await market.tasks.fetch_open_tasks())
 
-        await until(is_revealed)
+        await until_mined(market.rpc, is_revealed)
         await market.certify(IMPROVED)
         assert "IMPROVED" in await entering
         await newcomer.run(steps[WITHDRAW])

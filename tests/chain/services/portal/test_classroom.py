@@ -15,7 +15,6 @@ from tests.kit.chain.market import ACCOUNTS, OWNER, TestMarket, Verdict
 from tests.kit.portal.classroom import SOLUTION, Classroom
 from tests.kit.portal.uploads import UploadScene, open_upload_scene
 from tests.kit.prediction_files import build
-from tests.kit.waiting import until
 from zarathustra.core.competition import Phase
 from zarathustra.formats.metadata import set_released_by
 from zarathustra.sdk.competitions.host.extending import extend_deadline
@@ -52,12 +51,8 @@ class TeacherWithSdk:
 
     async def release(self) -> None:
         contest = self._contest
-
-        async def is_released() -> bool:
-            return (await contest.fetch()).phase is Phase.CHECKING
-
         await mine(contest.market.rpc, FINALITY_BLOCKS)
-        await until(is_released)
+        await contest.wait_for(lambda competition: competition.phase is Phase.CHECKING)
         [scores] = await score_test_set(contest.artefacts, contest.test_set)
         await contest.end_check(Verdict(scores.code, scores.champion_score, scores.challenger_score))
 

@@ -12,6 +12,7 @@ from typing import Final
 
 from zarathustra.core.bond_risk import LOSES_BOND
 from zarathustra.core.errors import Invalid, Retry
+from zarathustra.core.formatting.amounts import Token
 from zarathustra.core.formatting.rows import format_rows
 from zarathustra.core.offers import Offer
 from zarathustra.core.outcomes import SCORED, Code, Outcome
@@ -110,6 +111,7 @@ class Trial:
         next_step: In a project with a goal, a sentence on what the next halving or step from the champion earns.
         cap_loss: The expected share of the reward, from 0 to 1, that the cap takes because its progress is paid for.
         examples: In a text project, a few new prompts with the owner's answers and your model's completions.
+        reward_text: In a continuous project, `reward` with its token's symbol, such as "12.5 USDC".
     """
 
     outcome: Outcome
@@ -133,6 +135,7 @@ class Trial:
     next_step: str = ""
     cap_loss: float = 0.0
     examples: tuple[TextSample, ...] = ()
+    reward_text: str = ""
 
     def __repr__(self) -> str:
         warning = {"warning": " ".join(self.warnings)} if self.warnings else {}
@@ -152,6 +155,8 @@ class Trial:
             rows["ranking"] = str(self.late_place)
         if self.drawings:
             rows["chance"] = f"about {self.promotion_chance:.0%} to be promoted"
+        if self.reward_text:
+            rows["reward"] = f"{self.reward_text} with these scores"
         return format_rows(rows | label_samples(self.examples) | warning)
 
     @property
@@ -191,15 +196,14 @@ async def try_model(reader: Reader, project_id: ProjectId, parameters: bytes, *,
     else:
         with reporting_progress("trying your model against the champion"):
             trial = await _try_against_champion(project, artefacts, request, trust_owner=trust_owner)
-        reward = predict_reward(project, trial)
+        reward, token = predict_reward(project, trial), await reader.tokens.fetch(project.params.token)
         record.save_dry_run(compute_cid(parameters), trial.outcome, reward)
         if trial.outcome in LOSES_BOND:
             trial = _warn_of_loss(trial, await _describe_loss(reader, project_id, project), artefacts.base)
         if reward is not None:
             offer = await fetch_best_offer(reader, project_id, artefacts.spec.measure)
-            trial = _add_rewards(trial, reward, project, offer)
+            trial = _add_rewards(trial, reward, token, offer)
         if trial.best_reward and has_goal(artefacts.evaluator):
-            token = await reader.tokens.fetch(trial.token)
             step = describe_next_step(
                 artefacts.spec.measure, trial.champion_score, project.params, token, Ledger.of(project)
             )
@@ -292,12 +296,13 @@ def check_cap_loss(trial: Trial) -> list[str]:
     ]
 
 
-def _add_rewards(trial: Trial, earned: Wei, project: Project, offer: Offer) -> Trial:
+def _add_rewards(trial: Trial, earned: Wei, token: Token, offer: Offer) -> Trial:
     can_pay = not replace(offer, best_reward=None).obstacle
     reward = earned if can_pay else Wei(0)
     best = max(reward, offer.reward)  # on this seed, the champion may have scored worse than on chain
     warnings = trial.warnings if best else (*trial.warnings, f"Nothing can be won now: {offer.obstacle}.")
-    return replace(trial, reward=reward, best_reward=best, token=project.params.token, warnings=warnings)
+    text = token.format(reward)
+    return replace(trial, reward=reward, reward_text=text, best_reward=best, token=token.address, warnings=warnings)
 
 
 async def _try_in_competition(

@@ -13,6 +13,7 @@ from tests.kit.saved_projects import write_project_without_a_goal
 from zarathustra import create_continuous
 from zarathustra.cli.contributor.dry_run import describe_trial
 from zarathustra.core.errors import Invalid
+from zarathustra.core.formatting.amounts import ETH
 from zarathustra.core.project import RewardRule
 from zarathustra.sdk.evaluation import dry_runs, preflight
 from zarathustra.sdk.projects.folder import load_artefacts
@@ -51,10 +52,12 @@ async def test_saved_project_without_a_goal_is_published_pulled_and_dry_run(mark
 
     monkeypatch.setattr(dry_runs, "MAX_DRAWINGS", 1)
     weights, _ = await convert_model(owner.reader, project_id, {"weight": torch.tensor([[0.75]])})
-    rows = describe_trial(await dry_runs.try_model(owner.reader, project_id, weights))
+    trial = await dry_runs.try_model(owner.reader, project_id, weights)
+    rows = describe_trial(trial)
     assert rows["challenger"].endswith(" 0.2500")
     assert rows["reward"].startswith("0.07")
     assert rows["reward"].endswith("up to 0.1 ETH now")
+    assert f"reward {ETH.format(trial.reward)} with these scores" in " ".join(str(trial).split())
     assert "warning" not in rows
     weights, _ = await convert_model(owner.reader, project_id, {"weight": torch.tensor([[1000.0]])})
     assert "clipped" in describe_trial(await dry_runs.try_model(owner.reader, project_id, weights))["warning"]

@@ -73,7 +73,7 @@ def dry_run(
     if trial.scored_on in (ScoredOn.TRAINING_ROWS, ScoredOn.TEST_SET):
         terms = read(network, lambda reader: fetch_prize_terms(reader, ProjectId(project_id)))
         document |= add_values(scores, terms.measure)
-        rows = describe_trial(trial, terms.token)
+        rows = describe_trial(trial, terms.token, shows_training_scores=model.check is None)
         rows |= {} if terms.competition.phase.is_over else {terms.label: terms.describe()}
         if not terms.project.max_reward:
             rows = {name: text for name, text in rows.items() if name not in ("outcome", "reward")}
@@ -84,18 +84,19 @@ def dry_run(
     gain = to_proven_gain(measure, trial.gain_lower_bound, trial.champion_score) if trial.outcome in SCORED else None
     document = add_amounts({**document, **describe_metric(measure), "proven_gain": gain})
     if model.check:
-        if trial.outcome is Outcome.NONE:  # the trial has scored the same two models, but on other training rows
-            rows = {name: text for name, text in rows.items() if name not in ("baseline", "your model")}
         rows["score"] = model.check.describe()
     rows |= {"size": trial.usage.describe()} if trial.usage and model.usage else {}
     indent = max(map(len, rows)) + 2
     echo_command_result(document, {name: wrap(text, indent=indent) for name, text in rows.items()}, as_json=as_json)
 
 
-def describe_trial(trial: Trial, token: Token = ETH) -> dict[str, str]:
-    """Format the result of a local trial evaluation as the labelled lines that `submission dry-run` prints."""
+def describe_trial(trial: Trial, token: Token = ETH, *, shows_training_scores: bool = True) -> dict[str, str]:
+    """Format the result of a local trial evaluation as the labelled lines that `submission dry-run` prints.
+
+    Turn `shows_training_scores` off if the file's conversion has already scored both models on training rows.
+    """
     if trial.measure and trial.outcome is Outcome.NONE:
-        return _describe_training_rows(trial, trial.measure)
+        return _describe_training_rows(trial, trial.measure, shows_scores=shows_training_scores)
     if trial.measure and trial.outcome in SCORED and trial.scored_on is ScoredOn.TEST_SET:
         return _describe_test_set(trial, trial.measure, token)
     verdict = "it would be the new champion" if trial.is_promoted else "it would not be promoted"
@@ -136,14 +137,14 @@ def _describe_reward(trial: Trial, token: Token) -> dict[str, str]:
     return {"reward": f"{own} with these scores; a perfect model earns up to {token.format(trial.best_reward)} now"}
 
 
-def _describe_training_rows(trial: Trial, measure: Measure) -> dict[str, str]:
+def _describe_training_rows(trial: Trial, measure: Measure, *, shows_scores: bool) -> dict[str, str]:
     if not measure.entry.is_runnable:
         return {"predictions": "valid: operators can score them", "verdict": "unknown until the labels are released"}
+    scores = {"baseline": trial.champion_score, "your model": trial.challenger_score} if shows_scores else {}
     return {
         "model": "valid: operators can score it",
         "scored on": "training rows, because the test set is still hidden",
-        "baseline": measure.format_score(trial.champion_score),
-        "your model": measure.format_score(trial.challenger_score),
+        **{name: measure.format_score(score) for name, score in scores.items()},
         "verdict": "unknown until the release. A model that memorizes these rows scores well here and loses on the "
         "test set, so judge by your own validation split",
     }

@@ -86,7 +86,7 @@ def read_cpu_seconds() -> float:
 
 
 def iter_sources(scratch: Path) -> Iterator[Path]:
-    """Yield the examples' folders, a copy of the pendulum's with longer episodes, and two that are no examples."""
+    """Yield the examples' folders, a copy of the pendulum's with longer episodes, and two further evaluators."""
     yield from (EXAMPLES / name for name in ("burgers", "decoder", "heating", "pendulum"))
     file = shutil.copytree(EXAMPLES / "pendulum", scratch / "pendulum-500") / "evaluator.py"
     file.write_text(file.read_text() + "STEPS = CALLS = 500\n")

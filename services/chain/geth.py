@@ -28,7 +28,8 @@ OPTIONS: Final = (
     *(f"--{name}={GAS_PRICE}" for name in ("miner.gasprice", "txpool.pricelimit", "gpo.maxprice")),
     *(f"--miner.gaslimit={GAS_LIMIT}", "--txpool.nolocals", "--datadir.minfreedisk=0"),
 )
-# Loading the cryptography for blobs takes three CPU seconds. An older geth ignores this variable, but not its flag.
+# geth loads its cryptography for blobs on first use, which saves three CPU seconds at each start. This is a variable
+# instead of a flag, because a geth without this option would refuse the flag.
 LAZY_KZG: Final = {"GETH_CRYPTO_KZG_LAZY": "true"}
 
 

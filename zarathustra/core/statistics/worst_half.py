@@ -23,8 +23,8 @@ from zarathustra.core.types import Micro
 ROUND_COUNTS: Final = (16, 32, 64, 96, 128)
 MICRO: Final = 10**6
 LOSS_UNIT: Final = 10**12  # losses are integers, so that their sums are exact
-MAX_FLOAT_LOSS: Final = 10**300
-FLOAT_MARGIN: Final = 0.001  # in millionths; about 10,000 times the error of a float's largest score
+MAX_FLOAT_LOSS: Final = 10**300  # a larger quotient could overflow a float
+FLOAT_MARGIN: Final = 0.001  # in millionths; a float's error is at most a 10,000th of this, even for the largest score
 
 
 class Batching(NamedTuple):

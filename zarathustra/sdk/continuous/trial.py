@@ -183,5 +183,5 @@ def _require_agreement(artefacts: Artefacts, trial: TorchTrial, scores: Sequence
             Reason.BAD_EVALUATOR,
             f"your module's {measure.name} is {trial.means.mean():.6g} in torch, but operators would find "
             f"{measure.to_value(score):.6g}. They compute the model in float32, one sample at a time, and keep no "
-            "state between calls. A set can also have another order there, so loop over `sorted(…)` of it",
+            "state between calls. If your code loops over a set, sort it first, because its order can differ",
         )

@@ -276,9 +276,11 @@ class MemoryConsumer:
         """Give up all partitions for a rebalance. The revoke callback may still commit their offsets."""
         self._epoch += 1
         self._is_revoking = True
+        epoch = self._epoch
         if self._positions and self._callback is not None:
             await self._callback(self.get_assignment())
-        self.assign(frozenset())
+        if self._epoch == epoch:  # otherwise it was reopened meanwhile; Kafka's client ends a revocation as it closes
+            self.assign(frozenset())
 
     def assign(self, partitions: frozenset[Partition]) -> None:
         """Replace the assignment. Reading starts at the group's committed offsets."""

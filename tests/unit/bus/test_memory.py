@@ -188,3 +188,19 @@ async def test_sending_to_a_missing_topic_raises(broker: MemoryBroker) -> None:
     async with broker.producer() as producer:
         with pytest.raises(Retry, match="unknown topic"):
             await producer.send([Record("missing.v1", b"k", b"v")])
+
+
+async def test_consumer_that_is_reopened_during_a_revocation_keeps_its_new_partitions(broker: MemoryBroker) -> None:
+    consumer, has_drained = broker.consumer(group="g", topics=["t.v1"]), asyncio.Event()
+
+    async def drain(_partitions: frozenset[Partition]) -> None:
+        await has_drained.wait()
+
+    consumer.on_revoke(drain)
+    async with consumer:
+        revoking = asyncio.create_task(consumer.revoke())
+        await let_others_run()
+    async with consumer:
+        has_drained.set()
+        await revoking
+        assert consumer.get_assignment() == {Partition("t.v1", 0), Partition("t.v1", 1)}

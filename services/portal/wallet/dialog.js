@@ -36,6 +36,14 @@ class Dialog {
     this.#abort.abort();
   }
 
+  // Show a closed dialog again, because the action has paid for a step that is still to come. Another action's stays.
+  reopen() {
+    if (element.open) return;
+    [current, this.#abort] = [this, new AbortController()];
+    element.showModal();
+    this.say("Reading the chain…");
+  }
+
   throwIfClosed() {
     this.#abort.signal.throwIfAborted();
   }

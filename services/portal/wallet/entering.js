@@ -205,6 +205,7 @@ async function commit(session, project, entry, { risk }) {
     command: `zarathustra submission dry-run ${project.id} model.safetensors`,
     prepare,
   });
+  session.dialog.reopen(); // closing it does not stop the wallet, and a bond without an offer or a reveal costs money
   const index = await find();
   if (index === undefined) throw new Error("The bond is paid, but your wallet's node lags. Continue on your account page.");
   return index;

@@ -56,6 +56,7 @@ class Wallet:
     key: EcdsaSecretKey | None = None  # for messages, which the node cannot sign
     sent: list[dict[str, Any]] = field(default_factory=list)
     added: list[dict[str, Any]] = field(default_factory=list)
+    signing: asyncio.Lock = field(default_factory=asyncio.Lock)  # hold it to keep only transactions waiting
     lock: asyncio.Lock = field(default_factory=asyncio.Lock)  # hold it to keep the page's requests to the node waiting
 
     async def inject(self, tab: Page) -> None:
@@ -85,7 +86,8 @@ class Wallet:
             case "eth_sendTransaction" if not self.is_willing:
                 return {"error": REJECTED}
             case "eth_sendTransaction":
-                self.sent += request["params"]
+                async with self.signing:
+                    self.sent += request["params"]
         async with self.lock, self.session.post(self.node_url, json={"jsonrpc": "2.0", "id": 1, **request}) as response:
             answer: dict[str, Any] = await response.json()
             return answer

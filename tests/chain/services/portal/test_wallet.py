@@ -171,6 +171,14 @@ async def test_sealed_model_misses_below_its_price_and_becomes_public_only_when_
         await user.finish(result="This model is already the champion")
 
 
+async def test_dialog_that_is_closed_while_the_bond_is_paid_returns_for_the_offer(scene: Scene) -> None:
+    user = scene.user
+    await user.submit(MODEL)
+    async with user.wallet.signing:
+        await user.finish("Pay the bond", result="Confirm the transaction in your wallet")
+    await user.finish("Offer the entry", result="Submission 1 is offered")
+
+
 @pytest.mark.slow
 async def test_interrupted_offer_is_sent_from_another_browser_behind_an_absent_rival(scene: Scene) -> None:
     user, market = scene.user, scene.market

@@ -17,6 +17,7 @@ from functools import partial
 from zarathustra.core.errors import Retry
 from zarathustra.sandbox import isolation
 from zarathustra.sandbox.frames import Pipes, Receiver, encode_greeting, write_answer
+from zarathustra.system.lazy_imports import complete_lazy_imports
 
 Read = Callable[[int], bytes]
 Answer = Callable[[Read], bytes]
@@ -37,6 +38,7 @@ def serve_sandboxed(
     `answer` receives a function that reads request bytes, and returns the response. `answer_with_pipes` handles the
     requests that bring pipes, which are closed before the response is sent. Exits with status 1 if sandboxing fails.
     """
+    complete_lazy_imports()
     close_other_descriptors(descriptor, limits.devices)
     receiver, connection = Receiver(descriptor), socket.socket(fileno=descriptor)
     limits = replace(limits, parent_sockets=frozenset({descriptor}))

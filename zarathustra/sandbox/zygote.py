@@ -21,6 +21,7 @@ from functools import partial
 from zarathustra.sandbox import huge_pages, isolation
 from zarathustra.sandbox.frames import END, WAIT, encode_greeting, write_answer
 from zarathustra.sandbox.worker import close_other_descriptors, enter_sandbox
+from zarathustra.system.lazy_imports import complete_lazy_imports
 
 Serve = Callable[..., None]  # takes the child's descriptors
 MAX_DESCRIPTORS = 3  # a socket and two pipes
@@ -41,6 +42,7 @@ def serve_forked(
     children die with this process.
     """
     isolation.die_with(parent)
+    complete_lazy_imports()
     close_other_descriptors(control)
     gc.freeze()  # a collection in a child would otherwise write to, and so copy, every page with objects
     huge_pages.fill_heap()

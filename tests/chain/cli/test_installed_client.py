@@ -5,6 +5,7 @@ import os
 import shutil
 import subprocess
 from collections.abc import Iterator
+from functools import partial
 from pathlib import Path
 
 import pytest
@@ -22,7 +23,7 @@ from zarathustra.chain.tokens import fetch_token_balance
 pytestmark = pytest.mark.slow
 pytest_plugins = ["tests.kit.chain.anvil_fixture"]
 
-OLDEST_PYTHON = "3.12"
+OLDEST_PYTHON, NEWEST_PYTHON = "3.12", "3.15"
 EXTRAS = ("data", "ipfs", "keyring", "solvers", "torch", "train")
 CELL = f"""
 import asyncio, lightgbm, numpy as np, pandas as pd, torch, zarathustra
@@ -59,6 +60,26 @@ def python(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFact
     assert before - list_installed(python) == set()
     yield python
     shutil.rmtree(folder)  # torch takes gigabytes
+
+
+def test_client_scores_in_the_sandbox(python: Path, tmp_path: Path) -> None:
+    check_python_evaluator(python, tmp_path)
+
+
+def test_client_scores_in_the_sandbox_on_the_newest_python_with_the_newest_libraries(tmp_path: Path) -> None:
+    (wheel := tmp_path / Path(WHEEL_PATH).name).write_bytes(build_wheel())
+    try:
+        python = create_environment(tmp_path / "environment", install_python(NEWEST_PYTHON), [str(wheel)])
+    except NoPartError as error:
+        pytest.skip(str(error))
+    check_python_evaluator(python, tmp_path)
+
+
+def check_python_evaluator(python: Path, folder: Path) -> None:
+    run = partial(subprocess.check_output, cwd=folder, env={"HOME": str(folder)}, text=True, timeout=STEP_SECONDS)
+    program = python.with_name("zarathustra")
+    run([program, "project", "init", "line", "--python"])
+    assert "deterministic" in run([program, "project", "check", "line"])
 
 
 async def test_client_trains_converts_enters_and_wins(python: Path, network: Network, tmp_path: Path) -> None:  # noqa: F811

@@ -36,6 +36,11 @@ def test_benign_program_runs_in_the_sandbox() -> None:
     assert (outcome.report, outcome.status) == (str(285 + 50 * MIB + 1), 0)
 
 
+def test_process_can_wait_with_ppoll_as_python_3_15_does() -> None:
+    libc, no_time = ctypes.CDLL(None), bytes(16)
+    assert run_jailed(lambda: libc.ppoll(None, 0, no_time, None)).report == "0"
+
+
 def test_x32_syscall_kills_the_process() -> None:
     if platform.machine() != "x86_64":
         pytest.skip("x32 is an ABI of x86-64")

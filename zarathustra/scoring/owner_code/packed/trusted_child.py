@@ -25,6 +25,7 @@ from zarathustra.scoring.owner_code.packed.files import ROOT
 from zarathustra.scoring.owner_code.packed.importer import PackedImporter
 from zarathustra.scoring.owner_code.packed.rules import RULES
 from zarathustra.scoring.owner_code.packed.stubs import StubUsedError
+from zarathustra.system.lazy_imports import complete_lazy_imports
 
 WITH_SCIPY: Final = "--scipy"
 _MAX_CAUSES: Final = 100  # exceptions can cause each other in a circle
@@ -50,6 +51,7 @@ def main() -> None:
         import_module("zarathustra.scoring.owner_code.solver_zygote").warm_up()
     program.warm_up()
     rounds.warm_up(sys.argv[1])
+    complete_lazy_imports()
 
     def exchange(call: bytes) -> bytes:
         write_answer(responses, call)

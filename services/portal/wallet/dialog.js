@@ -36,7 +36,7 @@ class Dialog {
     this.#abort.abort();
   }
 
-  // Show a closed dialog again, because the action has paid for a step that is still to come. Another action's stays.
+  // Show the dialog again after the user has closed it, unless another action is using it by now.
   reopen() {
     if (element.open) return;
     [current, this.#abort] = [this, new AbortController()];

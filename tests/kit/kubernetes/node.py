@@ -31,6 +31,7 @@ PATCH: Final = "application/strategic-merge-patch+json"
 NODE: Final = "node"
 EVERYWHERE: Final = re.compile(r"\b0\.0\.0\.0\b")  # what containers listen on
 TMP: Final = "/tmp"  # noqa: S108  # a path in containers
+RELEASE: Final = "/run/release"  # an earlier release's code; a mount at /opt could hide the Python installation
 RESTART_SECONDS: Final = 1.0
 READY_AGAIN_SECONDS: Final = 1.0  # the probe interval, regardless of the pod's spec
 # Bind-mounts the SOURCE TARGET pairs before `--`, then executes the container's command.
@@ -246,7 +247,8 @@ class _Pod:
             **{entry["name"]: await self._read(entry) for entry in container.get("env", [])},
         }
         if code := self.node.releases.get(container["image"].rpartition(":")[2]):
-            environment |= {"OPT": str(code), "PYTHONPATH": "/opt", "DIRECTORY": "/opt"}
+            pairs = [str(code), RELEASE, *pairs]
+            environment |= {"PYTHONPATH": RELEASE, "DIRECTORY": RELEASE}
         log = self.node.directory / "logs" / f"{self.pod['metadata']['name']}.{container['name']}.log"
         log.parent.mkdir(exist_ok=True)
         enter = ["unshare", "--mount", "--propagation=private", "sh", "-ec", ENTER, "enter", *pairs, "--", *words]

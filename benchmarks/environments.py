@@ -34,6 +34,7 @@ from torch import nn
 
 import zarathustra
 from benchmarks.python_evaluators import read_cpu_seconds
+from zarathustra.authoring.continuous.trial import get_round_key
 from zarathustra.converters.modules.policies import Policy
 from zarathustra.core.types import Seed
 from zarathustra.files.weights import encode_weights
@@ -41,7 +42,6 @@ from zarathustra.formats.architecture import parse_architecture
 from zarathustra.scoring.jobs import ScoringJob, parse_slices
 from zarathustra.scoring.owner_code.randomness import build_philox
 from zarathustra.scoring.scorer import Scorer
-from zarathustra.sdk.continuous.trial import get_round_key
 from zarathustra.sdk.publishing.folders import load_project
 
 SEED: Final = Seed(bytes(32))

@@ -24,6 +24,7 @@ from devnet.keys import derive_key
 from devnet.parts.funding import fund_account
 from devnet.published_ports import PORTAL_URL, use_published_ports
 from devnet.testnet import wait_until_answered
+from zarathustra.authoring.templates.folders import create_project
 from zarathustra.chain.deployments.addresses import format_address
 from zarathustra.chain.market import BASELINE_INDEX
 from zarathustra.chain.stored import RewardStatus
@@ -39,7 +40,6 @@ from zarathustra.sdk.publishing.owner import publish_project
 from zarathustra.sdk.submissions.contributor import withdraw
 from zarathustra.sdk.submissions.flow import enter
 from zarathustra.sdk.submissions.tickets import TicketFolder
-from zarathustra.sdk.templates.folders import create_project
 from zarathustra.signing.keystore import KeystoreCost, save_ecdsa_keystore
 from zarathustra.system.manual import link_pages
 from zarathustra.telemetry.log import configure_logging

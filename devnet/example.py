@@ -5,9 +5,9 @@ from dataclasses import replace
 from importlib.util import find_spec
 from pathlib import Path
 
+from zarathustra.authoring.templates.folders import SCAFFOLD
 from zarathustra.sdk.projects import folder as sdk_folder
 from zarathustra.sdk.projects.definition import Artefacts
-from zarathustra.sdk.templates.folders import SCAFFOLD
 
 FOLDER = SCAFFOLD
 TRAINING_SCRIPT = FOLDER / ("fit.py" if find_spec("torch") is None else "train.py")

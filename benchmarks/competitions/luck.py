@@ -31,6 +31,8 @@ import numpy as np
 
 from benchmarks.competitions.luck_tables import OTHER_TABLES, TUNING_TABLES, Field, Table, load_field
 from tests.kit.variations import HiddenRows, flood, nudge
+from zarathustra.authoring.competitions.flooding import Sample, compute_luck, compute_rarity
+from zarathustra.authoring.competitions.margins import count_variations, limit_guarantee, widen_full_gain
 from zarathustra.core.competition import MAX_MARGIN
 from zarathustra.core.types import Micro, Wei
 from zarathustra.drafting.metric_choice import choose_scoring
@@ -38,8 +40,6 @@ from zarathustra.formats.measures import ONE
 from zarathustra.formats.metrics import Metric, get_metric
 from zarathustra.formats.preprocessing import Array, Target
 from zarathustra.scoring.rows import RowScorer
-from zarathustra.sdk.competitions.creating.flooding import Sample, compute_luck, compute_rarity
-from zarathustra.sdk.competitions.creating.margins import count_variations, limit_guarantee, widen_full_gain
 from zarathustra.sdk.projects.prize_and_bond import derive_prize
 from zarathustra.starter_kit.prize import ANY_GAIN, FULL_GAIN, GUARANTEED
 

@@ -19,11 +19,11 @@ from benchmarks.competitions.luck import Gains
 from benchmarks.competitions.real_tables import load_frame
 from tests.kit.media import write_rotated_photos
 from tests.kit.variations import HiddenRows, flood
+from zarathustra.authoring.competitions.creation import build_competition
+from zarathustra.authoring.competitions.flooding import Sample, compute_luck, sample_test_set
 from zarathustra.drafting.options import Options
 from zarathustra.formats.measures import ONE
 from zarathustra.formats.preprocessing import Array
-from zarathustra.sdk.competitions.creating.creation import build_competition
-from zarathustra.sdk.competitions.creating.flooding import Sample, compute_luck, sample_test_set
 
 GIVEN_ROWS, HOLDOUT = 12_000, 0.5
 HIDDEN_ROWS, DRAWS = 1_500, 12

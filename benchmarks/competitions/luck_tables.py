@@ -13,6 +13,8 @@ from sklearn.model_selection import cross_val_predict
 
 from benchmarks.competitions.entrants import fit_forest, fit_lightgbm, fit_xgboost
 from benchmarks.competitions.real_tables import load_frame, predict
+from zarathustra.authoring.competitions.creation import build_competition
+from zarathustra.authoring.competitions.hidden_rows import encode_rows
 from zarathustra.datasets.sources import load_fitted_rows
 from zarathustra.drafting.baselines.network_training import has_classes
 from zarathustra.drafting.baselines.problem import find_scale
@@ -20,8 +22,6 @@ from zarathustra.drafting.labels import Encoded, to_encoded
 from zarathustra.drafting.options import Options
 from zarathustra.formats.preprocessing import Array, RawPreprocessing, parse_preprocessing
 from zarathustra.kinds.table.files import build_frame
-from zarathustra.sdk.competitions.creating.creation import build_competition
-from zarathustra.sdk.competitions.creating.hidden_rows import encode_rows
 
 GIVEN_ROWS, POOL_ROWS = 7_000, 45_000
 MIN_PROBABILITY: Final = 1e-3  # a forest predicts 0

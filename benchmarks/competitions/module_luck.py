@@ -28,11 +28,11 @@ import torch
 from torch import Tensor, nn
 
 import zarathustra
+from zarathustra.authoring.competitions.drafts import Draft
 from zarathustra.formats.evaluators.holdout import BLOCKS, split_blocks
 from zarathustra.formats.preprocessing import Array
 from zarathustra.scoring.holdout import compute_lower_bound, compute_pseudo_values
 from zarathustra.scoring.metrics import MICRO
-from zarathustra.sdk.competitions.creating.drafts import Draft
 from zarathustra.sdk.projects.prize_and_bond import GuaranteedPrize
 from zarathustra.starter_kit.prize import ANY_GAIN
 

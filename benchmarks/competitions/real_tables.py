@@ -28,6 +28,9 @@ from safetensors.numpy import load
 from scipy.special import softmax
 
 from benchmarks.competitions.entrants import train_entrants
+from zarathustra.authoring.competitions.creation import Encoded, build_competition
+from zarathustra.authoring.competitions.drafts import Draft
+from zarathustra.authoring.competitions.hidden_rows import encode_rows
 from zarathustra.converters import import_model
 from zarathustra.core.formatting.amounts import format_ether
 from zarathustra.core.promotion import mean_score
@@ -43,9 +46,6 @@ from zarathustra.formats.preprocessing import Array, RawPreprocessing, parse_pre
 from zarathustra.kinds.table.files import build_frame
 from zarathustra.scoring.engines import build_graph
 from zarathustra.scoring.holdout import compute_lower_bound
-from zarathustra.sdk.competitions.creating.creation import Encoded, build_competition
-from zarathustra.sdk.competitions.creating.drafts import Draft
-from zarathustra.sdk.competitions.creating.hidden_rows import encode_rows
 from zarathustra.sdk.evaluation.holdout import score_test_set
 from zarathustra.sdk.projects.prize_and_bond import compute_loss
 from zarathustra.sdk.projects.terms_templates import MAX_REWARD, choose_prize

@@ -14,10 +14,10 @@ from typing import Final
 
 import numpy as np
 
+from zarathustra.authoring.module_competitions.splitting import LEADERBOARD_SHARE
 from zarathustra.formats.preprocessing import Array
 from zarathustra.scoring.holdout import compute_lower_bound, compute_pseudo_values
 from zarathustra.scoring.metrics import MICRO
-from zarathustra.sdk.module_competitions.splitting import LEADERBOARD_SHARE
 
 ROWS: Final = 4_000
 SOURCES: Final = {"users": 200, "sites": 8}

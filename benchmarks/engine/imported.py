@@ -27,12 +27,12 @@ from tests.kit.torch_models.families import FAMILIES, VOCABULARY
 from tests.kit.torch_models.held_out import HELD_OUT
 from tests.kit.torch_models.packages import PACKAGED
 from tools.models import HOME, MODELS, install_packages
+from zarathustra.authoring.templates.ceilings import describe_pretrained_architecture
 from zarathustra.formats.model_file import measure_usage, read_model
 from zarathustra.formats.nodes import Input
 from zarathustra.formats.open_architecture import Output, parse_open_architecture
 from zarathustra.scoring.engines import build_graph
 from zarathustra.scoring.float32.native import load_kernels
-from zarathustra.sdk.templates.ceilings import describe_pretrained_architecture
 
 TURNS: Final = 7
 MINILM: Final = "MiniLM"

@@ -8,12 +8,12 @@ from typing import Final
 import numpy as np
 
 from benchmarks.market.losses import Family
+from zarathustra.authoring.continuous.prices import Prices, derive_prices
 from zarathustra.core.project import RewardRule
 from zarathustra.core.rewards import RewardSchedule
 from zarathustra.core.statistics.worst_half import MICRO, pool_scores
 from zarathustra.core.types import Wei
 from zarathustra.scoring.owner_code.arrays import Array
-from zarathustra.sdk.continuous.prices import Prices, derive_prices
 
 REWARD: Final = Wei(10**18)
 POOL: Final = 2 * REWARD

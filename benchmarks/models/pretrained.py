@@ -27,11 +27,11 @@ import torch
 from benchmarks.models.ceilings import read_bytes
 from tests.kit.paths import ROOT
 from tools import models
+from zarathustra.authoring.continuous.trial import get_round_key
 from zarathustra.core.types import Seed
 from zarathustra.scoring.jobs import ScoringJob
 from zarathustra.scoring.owner_code.randomness import build_philox
 from zarathustra.scoring.scorer import Scorer
-from zarathustra.sdk.continuous.trial import get_round_key
 from zarathustra.sdk.projects.definition import Artefacts
 from zarathustra.sdk.projects.folder import load_artefacts
 from zarathustra.telemetry.child_processes import Stopwatch

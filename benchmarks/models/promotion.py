@@ -28,11 +28,11 @@ from tests.kit.promotion import (
     draw_errors,
     earn,
 )
+from zarathustra.authoring.templates.folders import SCAFFOLD
 from zarathustra.core.project import RewardRule
 from zarathustra.core.promotion import LEVEL, ModelRun, mean_score
 from zarathustra.sdk.projects.folder import load_terms
 from zarathustra.sdk.publishing.folders import ANY_LIMITS
-from zarathustra.sdk.templates.folders import SCAFFOLD
 
 TRIES = 100_000
 EVALUATIONS = 1_000

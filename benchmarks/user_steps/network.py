@@ -13,8 +13,8 @@ from devnet.parts.anvil import Anvil
 from tests.kit.chain.competition import PRIZE_TERMS
 from tests.kit.chain.market import ETHER, WORSE, Verdict, deploy_market
 from tests.kit.portal.uploads import RelayedContest, publish_with_relayers
+from zarathustra.authoring.competitions.drafts import Draft
 from zarathustra.chain.nodes.rpc import HttpRpc
-from zarathustra.sdk.competitions.creating.drafts import Draft
 from zarathustra.sdk.network.config import PROCESSOR_ENGINES, save_network
 from zarathustra.signing.ecdsa import compute_address
 from zarathustra.signing.keys import EcdsaSecretKey

@@ -12,7 +12,7 @@ from tests.kit.chain.market import ACCOUNTS, CONTRIBUTOR
 from tests.kit.portal.uploads import UploadScene
 from tests.kit.portal.visitor import Visitor
 from tests.kit.prediction_files import build, make_solution
-from zarathustra.sdk.competitions.creating.drafts import Draft
+from zarathustra.authoring.competitions.drafts import Draft
 from zarathustra.signing.ecdsa import compute_address
 from zarathustra.telemetry.child_processes import read_cpu_seconds
 

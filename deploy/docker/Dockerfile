@@ -47,7 +47,7 @@ RUN python3 -m tools.manual
 FROM ${BASE} AS own
 COPY zarathustra /own/zarathustra
 COPY --from=kernels /source/zarathustra/scoring/float32/lib /own/zarathustra/scoring/float32/lib
-COPY examples/square /own/zarathustra/sdk/scaffold
+COPY examples/square /own/zarathustra/authoring/scaffold
 COPY proto/topics.yaml /own/zarathustra/bus/topics.yaml
 COPY services /own/services
 # The portal builds the client wheel from these and the package.

@@ -34,12 +34,12 @@ from devnet.diamonds import (
     XGBOOST,
     locate_model,
 )
+from zarathustra.authoring.competitions.creation import Options, init_competition
 from zarathustra.converters import import_model
 from zarathustra.drafting.tensors import INPUT, TARGET
 from zarathustra.formats.open_architecture import parse_open_architecture
 from zarathustra.formats.preprocessing import RawPreprocessing, parse_preprocessing
 from zarathustra.kinds.table.files import build_frame
-from zarathustra.sdk.competitions.creating.creation import Options, init_competition
 from zarathustra.sdk.projects.folder import PREPROCESSING
 
 

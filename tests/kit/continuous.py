@@ -9,12 +9,12 @@ import numpy as np
 import torch
 
 import zarathustra
+from zarathustra.authoring.continuous import sizing
+from zarathustra.authoring.continuous.creation import create_project
+from zarathustra.authoring.continuous.drafts import ContinuousOptions
 from zarathustra.files.weights import encode_weights
 from zarathustra.formats.parameters import parse_model
 from zarathustra.scoring.engines import build_graph
-from zarathustra.sdk.continuous import sizing
-from zarathustra.sdk.continuous.creation import create_project
-from zarathustra.sdk.continuous.drafts import ContinuousOptions
 from zarathustra.sdk.projects.folder import load_artefacts
 
 

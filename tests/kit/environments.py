@@ -14,12 +14,12 @@ from stable_baselines3.common.torch_layers import BaseFeaturesExtractor
 from stable_baselines3.common.vec_env import DummyVecEnv, VecEnvWrapper, VecNormalize
 
 from zarathustra import Episodes
+from zarathustra.authoring.continuous.torch_model import TorchModel
+from zarathustra.authoring.environments.checks import score_original, validate_environment
+from zarathustra.authoring.environments.evaluator import write_test
+from zarathustra.authoring.environments.factory import build_environment
 from zarathustra.converters.modules.policies import Policy
 from zarathustra.files.sb3 import is_sb3_model
-from zarathustra.sdk.continuous.torch_model import TorchModel
-from zarathustra.sdk.environments.checks import score_original, validate_environment
-from zarathustra.sdk.environments.evaluator import write_test
-from zarathustra.sdk.environments.factory import build_environment
 
 SMALL = {
     "PPO": {"n_steps": 32, "batch_size": 32, "n_epochs": 1},

@@ -9,8 +9,8 @@ import torch
 from torch import Tensor, nn
 
 import zarathustra
-from zarathustra.sdk.competitions.creating.drafts import Draft
-from zarathustra.sdk.module_competitions import hosting, rows
+from zarathustra.authoring.competitions.drafts import Draft
+from zarathustra.authoring.module_competitions import hosting, rows
 
 FEATURES, CLASSES = 6, 3
 

@@ -12,15 +12,15 @@ import numpy as np
 import torch
 
 from tests.kit.continuous import without_repetition
+from zarathustra.authoring.continuous import sizing
+from zarathustra.authoring.continuous.creation import create_project
+from zarathustra.authoring.continuous.drafts import ContinuousOptions
 from zarathustra.core.outcomes import Outcome
 from zarathustra.core.types import Seed
 from zarathustra.files.weights import encode_weights
 from zarathustra.formats.report import compute_scores
 from zarathustra.scoring.evaluation import evaluate
 from zarathustra.scoring.scorer import Scorer
-from zarathustra.sdk.continuous import sizing
-from zarathustra.sdk.continuous.creation import create_project
-from zarathustra.sdk.continuous.drafts import ContinuousOptions
 from zarathustra.sdk.evaluation.dry_runs import judge
 from zarathustra.sdk.evaluation.unsandboxed import score_unsandboxed
 from zarathustra.sdk.publishing.folders import load_project
@@ -58,7 +58,7 @@ class OwnedProject:
         path.write_text(dedent(source), encoding="utf-8")
         # Without a limit on the time, a slow machine chooses the same number of repetitions.
         repeating = mock.patch.object(sizing, "REPEATING_SECONDS", inf) if may_repeat else without_repetition()
-        with mock.patch("zarathustra.sdk.continuous.trial.secrets", token_bytes=bytes), repeating:
+        with mock.patch("zarathustra.authoring.continuous.trial.secrets", token_bytes=bytes), repeating:
             creating = create_project(folder / "project", baseline, None, path, ContinuousOptions(**options), None)
             self.draft = asyncio.run(creating)
         project = load_project(folder / "project", None)

@@ -5,10 +5,10 @@ from pathlib import Path
 import numpy as np
 import pandas as pd
 
+from zarathustra.authoring.competitions.creation import build_competition
+from zarathustra.authoring.competitions.drafts import Draft
 from zarathustra.drafting.options import Options
 from zarathustra.kinds.predictions.entries import Template, load_template
-from zarathustra.sdk.competitions.creating.creation import build_competition
-from zarathustra.sdk.competitions.creating.drafts import Draft
 
 DEADLINE = 4_000_000_000
 

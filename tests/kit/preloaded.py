@@ -2,8 +2,8 @@
 
 import ipfshttpclient  # noqa: F401
 
-import zarathustra.chain.nodes.web3_provider  # web3, with eth_account, eth_keyfile and py_ecc
-import zarathustra.sdk.competitions.creating.creation  # noqa: F401  # scikit-learn and pandas
+import zarathustra.authoring.competitions.creation  # scikit-learn and pandas
+import zarathustra.chain.nodes.web3_provider  # noqa: F401  # web3, with eth_account, eth_keyfile and py_ecc
 from zarathustra.cli.help_pages import render_pages
 from zarathustra.cli.main import cli
 from zarathustra.sdk.evaluation.self_tests import run_self_tests

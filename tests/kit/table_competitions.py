@@ -9,7 +9,7 @@ import numpy as np
 import pandas as pd
 from onnxruntime import InferenceSession
 
-from zarathustra.sdk.competitions.creating.creation import Draft, Options, init_competition
+from zarathustra.authoring.competitions.creation import Draft, Options, init_competition
 from zarathustra.sdk.inference.loading import load_predictor
 from zarathustra.sdk.inference.predictor import Predictor
 

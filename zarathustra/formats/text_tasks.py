@@ -3,7 +3,7 @@
 import re
 from typing import Final
 
-TEXT_TEST: Final = "TEXT_TEST"  # the evaluator's global name for its settings; see `sdk.text.runtime`
+TEXT_TEST: Final = "TEXT_TEST"  # the evaluator's global name for its settings; see `authoring.text.runtime`
 
 
 def has_text_tasks(evaluator: bytes) -> bool:

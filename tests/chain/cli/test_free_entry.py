@@ -31,6 +31,7 @@ from tests.kit.store.stores import serve_store
 from tests.kit.waiting import until
 from tests.kit.wording import find_model_words
 from zarathustra import Zarathustra, join
+from zarathustra.authoring.competitions.next_round import fetch_finished_round
 from zarathustra.chain.abi import MODEL_SUBMISSION
 from zarathustra.chain.contracts import SendingContract
 from zarathustra.chain.tokens import fetch_token_balance
@@ -39,7 +40,6 @@ from zarathustra.core.errors import Invalid
 from zarathustra.core.formatting.dates import format_date
 from zarathustra.formats.versions import OPT_IN_FORMATS
 from zarathustra.sdk.accounts.profiles import load_profile
-from zarathustra.sdk.competitions.creating.next_round import fetch_finished_round
 from zarathustra.sdk.evaluation.holdout import score_test_set
 from zarathustra.sdk.network.client import open_client
 from zarathustra.sdk.network.config import PROCESSOR_ENGINES, NetworkFile, save_network

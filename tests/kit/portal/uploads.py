@@ -16,8 +16,8 @@ from tests.kit.portal.live import Wallet, open_live_site
 from tests.kit.portal.visitor import Visitor
 from tests.kit.relayer import RunningRelayer, run_relayer
 from tests.kit.store.stores import serve_store
+from zarathustra.authoring.competitions.drafts import Draft
 from zarathustra.core.types import ZERO_ADDRESS
-from zarathustra.sdk.competitions.creating.drafts import Draft
 from zarathustra.sdk.network.client import open_client
 from zarathustra.sdk.network.config import NetworkFile
 from zarathustra.sdk.projects.definition import Terms

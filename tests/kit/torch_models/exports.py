@@ -13,12 +13,12 @@ from numpy.typing import NDArray
 from tests.kit.torch_models.families import FAMILIES, VOCABULARY
 from tests.kit.torch_models.held_out import ELECTRA, HELD_OUT
 from tests.kit.torch_models.packages import PACKAGED
+from zarathustra.authoring.templates.ceilings import describe_open_architecture, describe_pretrained_architecture
 from zarathustra.converters import import_model
 from zarathustra.converters.onnx.table_packages import adapt_module
 from zarathustra.converters.onnx.torch_modules import ExportableCalls
 from zarathustra.formats.nodes import Input
 from zarathustra.formats.open_architecture import OpenArchitecture, Output, parse_open_architecture
-from zarathustra.sdk.templates.ceilings import describe_open_architecture, describe_pretrained_architecture
 
 MODULES: Final = {**PACKAGED, **HELD_OUT}
 

@@ -27,8 +27,8 @@ import zarathustra
 from devnet.kepler.create import create as create_kepler
 from tests.kit.pages import COMMAND, save_scripts
 from tests.kit.paths import ROOT
+from zarathustra.authoring.continuous.creation import NO_NETWORK
 from zarathustra.cli.main import cli
-from zarathustra.sdk.continuous.creation import NO_NETWORK
 from zarathustra.sdk.evaluation.soundness import SOLVES_NOTHING
 from zarathustra.sdk.publishing.folders import PUBLIC_DATA
 from zarathustra.telemetry.user_warnings import print_warnings, warn_user

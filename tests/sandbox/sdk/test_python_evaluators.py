@@ -6,6 +6,7 @@ from pathlib import Path
 import pytest
 from numpy._core._multiarray_umath import __cpu_features__  # type: ignore[import-not-found]
 
+from zarathustra.authoring.templates.folders import create_project
 from zarathustra.core.errors import Invalid
 from zarathustra.core.promotion import MIN_ROUNDS
 from zarathustra.core.types import Micro, Seed
@@ -17,7 +18,6 @@ from zarathustra.sdk.evaluation.preflight import (
     open_jailed,
 )
 from zarathustra.sdk.projects.folder import load_artefacts
-from zarathustra.sdk.templates.folders import create_project
 
 CHAOTIC = b"""
     state = rng.uniform(-1, 1, (SAMPLES, 16))

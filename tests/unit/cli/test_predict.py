@@ -12,10 +12,10 @@ import pytest
 from click.testing import CliRunner, Result
 from onnxruntime import InferenceSession
 
+from zarathustra.authoring.competitions.creation import Options, init_competition
 from zarathustra.cli.errors import describe_error
 from zarathustra.cli.owner.project import project
 from zarathustra.core.errors import Invalid
-from zarathustra.sdk.competitions.creating.creation import Options, init_competition
 
 NEW_ROWS = "area,size\nNORTH,100\nsouth,100\nmoon,50\n"
 

@@ -7,9 +7,9 @@ import pytest
 import torch
 from torch import nn
 
+from zarathustra.authoring.continuous.torch_model import TorchModel, apply_call
 from zarathustra.converters.modules.state import copy_for_evaluation
 from zarathustra.converters.torch_utils import copy_module
-from zarathustra.sdk.continuous.torch_model import TorchModel, apply_call
 
 X = torch.ones(1, 1)
 PATCHES = {

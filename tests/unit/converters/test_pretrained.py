@@ -9,6 +9,7 @@ import torch
 
 from tests.kit.media import build_reviews
 from tests.kit.onnx_models import predict
+from zarathustra.authoring.templates.ceilings import describe_pretrained_architecture
 from zarathustra.converters import import_model
 from zarathustra.core.errors import Invalid
 from zarathustra.datasets.tokens import read_tokenizer
@@ -17,7 +18,6 @@ from zarathustra.formats.open_architecture import OpenArchitecture, Output, pars
 from zarathustra.formats.preprocessing import ImagePreprocessing, SentencePreprocessing, Target, apply_preprocessing
 from zarathustra.kinds.sentences.fitting import fit_sentences
 from zarathustra.kinds.sentences.script import ENCODER
-from zarathustra.sdk.templates.ceilings import describe_pretrained_architecture
 
 pytestmark = pytest.mark.usefixtures("hub")
 

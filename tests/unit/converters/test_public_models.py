@@ -11,12 +11,12 @@ from torch import Tensor
 from torch.nn import functional
 
 from tests.kit.paths import ROOT
+from zarathustra.authoring.templates.folders import create_project
 from zarathustra.files.weights import encode_model, fit_parameters
 from zarathustra.formats.architecture import parse_architecture
 from zarathustra.formats.work import Effort, validate_budget
 from zarathustra.scoring.equivalent import to_torch
 from zarathustra.sdk.projects.folder import load_artefacts
-from zarathustra.sdk.templates.folders import create_project
 
 pytestmark = pytest.mark.usefixtures("hub")
 

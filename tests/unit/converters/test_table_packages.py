@@ -9,12 +9,12 @@ import torch
 from scipy.special import softmax
 
 from tests.kit.onnx_models import predict
+from zarathustra.authoring.templates.ceilings import describe_open_architecture
 from zarathustra.converters import import_model
 from zarathustra.core.errors import Invalid
 from zarathustra.formats.nodes import Input
 from zarathustra.formats.open_architecture import Output, parse_open_architecture
 from zarathustra.formats.preprocessing import RawColumn, RawPreprocessing, Target
-from zarathustra.sdk.templates.ceilings import describe_open_architecture
 
 pytestmark = pytest.mark.usefixtures("model_packages")
 

@@ -11,13 +11,13 @@ from safetensors.numpy import load
 
 from tests.kit.media import build_reviews
 from tests.kit.prediction_files import DEADLINE, get_template
+from zarathustra.authoring.competitions.creation import build_competition, init_competition
+from zarathustra.authoring.competitions.next_round import FinishedRound, init_next_round
 from zarathustra.core.errors import Invalid
 from zarathustra.datasets.class_folders import SPLIT_FILE
 from zarathustra.datasets.splits import split_at_random
 from zarathustra.drafting.options import Options
 from zarathustra.drafting.split_column import SPLIT_COLUMN
-from zarathustra.sdk.competitions.creating.creation import build_competition, init_competition
-from zarathustra.sdk.competitions.creating.next_round import FinishedRound, init_next_round
 
 pytest_plugins = ["tests.kit.short_boosting"]
 pytestmark = pytest.mark.usefixtures("short_boosting")

@@ -12,10 +12,10 @@ from sklearn.metrics import root_mean_squared_error
 
 from tests.kit.sizes import slow_except
 from tests.kit.table_competitions import TableCompetition, create
+from zarathustra.authoring.competitions.creation import Options
+from zarathustra.authoring.competitions.next_round import FinishedRound, init_next_round
 from zarathustra.cli.owner.init import init
 from zarathustra.core.errors import Invalid
-from zarathustra.sdk.competitions.creating.creation import Options
-from zarathustra.sdk.competitions.creating.next_round import FinishedRound, init_next_round
 from zarathustra.sdk.evaluation.holdout import score_test_set, validate_test_set
 
 ROWS = 1_200

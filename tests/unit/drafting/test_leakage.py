@@ -7,11 +7,11 @@ import pandas as pd
 import pytest
 
 from tests.kit.prediction_files import DEADLINE, build, make_solution, write_data
+from zarathustra.authoring.competitions.creation import build_competition
 from zarathustra.core.errors import Invalid
 from zarathustra.datasets.splits import Split
 from zarathustra.drafting.leakage import warn_about_leakage
 from zarathustra.drafting.options import Options
-from zarathustra.sdk.competitions.creating.creation import build_competition
 
 pytest_plugins = ["tests.kit.short_boosting"]
 

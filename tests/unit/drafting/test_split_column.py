@@ -9,10 +9,10 @@ import pandas as pd
 import pytest
 
 from tests.kit.prediction_files import DEADLINE
+from zarathustra.authoring.competitions.creation import build_competition, init_competition
 from zarathustra.core.errors import Invalid
 from zarathustra.drafting.options import Options
 from zarathustra.drafting.split_column import ID_COLUMN, SPLIT_COLUMN
-from zarathustra.sdk.competitions.creating.creation import build_competition, init_competition
 
 pytest_plugins = ["tests.kit.short_boosting"]
 pytestmark = pytest.mark.usefixtures("short_boosting")

@@ -7,13 +7,13 @@ from typing import Any
 import pytest
 
 from tests.kit.scoring.artefacts import node
+from zarathustra.authoring.templates.ceilings import describe_open_architecture, upgrade_ops
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.formats.architecture import FLOAT32
 from zarathustra.formats.nodes import GraphRules, Input, parse_nodes
 from zarathustra.formats.open_architecture import Output, encode_open_architecture, parse_open_architecture
 from zarathustra.formats.ops.open_ops import ARCHITECTURE_2_OPS, ARCHITECTURE_3_OPERATIONS, OPEN_OPERATIONS
-from zarathustra.sdk.templates.ceilings import describe_open_architecture, upgrade_ops
 
 ENDS = [Input("x", (3,), False)], [Output("y", (1,))]
 WINDOW = {"kernel": [3], "stride": [2], "before": [2], "after": [0]}

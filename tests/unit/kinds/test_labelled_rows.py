@@ -9,10 +9,10 @@ from safetensors.numpy import load
 
 from tests.kit.media import build_reviews
 from tests.kit.prediction_files import DEADLINE
+from zarathustra.authoring.competitions.creation import build_competition
 from zarathustra.drafting.known_rows import measure_known_share
 from zarathustra.drafting.options import Options
 from zarathustra.kinds.labelled_rows import decode_rows, decode_training_rows, list_labels, name_target
-from zarathustra.sdk.competitions.creating.creation import build_competition
 
 pytest_plugins = ["tests.kit.short_boosting"]
 pytestmark = pytest.mark.usefixtures("short_boosting")

@@ -70,7 +70,7 @@ def test_editable_wheel_has_no_copy_of_the_code(tmp_path):
 
 def test_wheel_that_a_portal_serves_from_a_clone_has_no_stray(clone):
     names = ZipFile(io.BytesIO(build_wheel(clone))).namelist()
-    assert {"zarathustra/__init__.py", "zarathustra/sdk/scaffold/terms.toml"} <= set(names)
+    assert {"zarathustra/__init__.py", "zarathustra/authoring/scaffold/terms.toml"} <= set(names)
     assert list_strays(names) == []
 
 

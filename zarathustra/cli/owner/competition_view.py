@@ -13,7 +13,7 @@ from zarathustra.core.formatting.dates import format_date
 from zarathustra.core.outcomes import SCORED
 from zarathustra.core.project import SubmissionStatus
 from zarathustra.formats.measures import Measure, format_number
-from zarathustra.sdk.competitions.creating.margins import describe_entry_rules
+from zarathustra.sdk.competitions.entry_rules import describe_entry_rules
 from zarathustra.sdk.competitions.host.closing import describe_cancel_period
 from zarathustra.sdk.competitions.prizes import add_baseline
 from zarathustra.sdk.projects.listing import MAX_SHOWN, Entry, Listing, describe_progress, name_state

@@ -9,6 +9,10 @@ from typing import Any, Final
 
 import click
 
+from zarathustra.authoring.competitions.drafts import Draft
+from zarathustra.authoring.continuous.drafts import DURATION, REWARD, ContinuousDraft, ContinuousOptions
+from zarathustra.authoring.environments.episodes import Episodes
+from zarathustra.authoring.module_competitions.options import ModuleOptions
 from zarathustra.cli.context import FILE, PathType
 from zarathustra.cli.owner.init_environment import (
     ENVIRONMENT_OPTIONS,
@@ -18,10 +22,6 @@ from zarathustra.cli.owner.init_environment import (
 )
 from zarathustra.drafting.options import Options
 from zarathustra.formats.preprocessing import DataLink
-from zarathustra.sdk.competitions.creating.drafts import Draft
-from zarathustra.sdk.continuous.drafts import DURATION, REWARD, ContinuousDraft, ContinuousOptions
-from zarathustra.sdk.environments.episodes import Episodes
-from zarathustra.sdk.module_competitions.options import ModuleOptions
 from zarathustra.sdk.network.config import Network
 from zarathustra.system.sync_runner import run_interruptibly
 from zarathustra.telemetry.status_line import reporting_progress
@@ -196,8 +196,8 @@ def init_module_competition(
 ) -> tuple[Draft, Options]:
     """Build the module that the options name, and write its competition."""
     with reporting_progress("building the module"), redirect_stdout(sys.stderr):  # the owner's code may print
-        from zarathustra.sdk.continuous.model_source import build_module, load_function
-        from zarathustra.sdk.module_competitions.creation import write_module_competition  # needs torch
+        from zarathustra.authoring.continuous.model_source import build_module, load_function
+        from zarathustra.authoring.module_competitions.creation import write_module_competition  # needs torch
 
         settings = dict(given)
         module, source = build_module(settings.pop("module"), settings.pop("weights", None))
@@ -221,10 +221,10 @@ def init_module_competition(
 def init_from_module(folder: Path, given: Mapping[str, Any], network: Network | None) -> ContinuousDraft:
     """Build the module that the options name, and write its project."""
     with reporting_progress("building the module"), redirect_stdout(sys.stderr):  # the owner's code may print
-        from zarathustra.sdk.continuous.model_source import load_function
-        from zarathustra.sdk.environments.creation import EnvironmentTask, create_from_model  # needs torch
-        from zarathustra.sdk.text.creation import TextTask, create_text_project
-        from zarathustra.sdk.text.tokenizer import load_tokenizer
+        from zarathustra.authoring.continuous.model_source import load_function
+        from zarathustra.authoring.environments.creation import EnvironmentTask, create_from_model  # needs torch
+        from zarathustra.authoring.text.creation import TextTask, create_text_project
+        from zarathustra.authoring.text.tokenizer import load_tokenizer
 
         env = find_environment(given["env"]) if "env" in given else None
         model, source = _load_model(given, env)
@@ -250,8 +250,8 @@ def init_from_module(folder: Path, given: Mapping[str, Any], network: Network | 
 
 def _load_model(given: Mapping[str, Any], env: Any) -> tuple[Any, str | None]:
     """Return the model of --module, and its source if that is a file."""
-    from zarathustra.sdk.continuous.model_source import build_module
-    from zarathustra.sdk.environments.algorithms import load_saved_model
+    from zarathustra.authoring.continuous.model_source import build_module
+    from zarathustra.authoring.environments.algorithms import load_saved_model
 
     if is_saved_model(given):
         return load_saved_model(Path(given["module"]), given.get("vec_normalize"), env), None

@@ -1,1 +1,1 @@
-"""Competitions on a hidden test set: creating one, hosting it, and entering it."""
+"""Competitions on a hidden test set: hosting one, and entering it."""

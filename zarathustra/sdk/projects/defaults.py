@@ -1,4 +1,4 @@
-"""Defaults for a new project: the time and the fee that operators get for an evaluation."""
+"""Defaults for a new project: a model's size, and the time and the fee that operators get for an evaluation."""
 
 from math import ceil
 from typing import Final
@@ -17,6 +17,8 @@ MAX_ATTEMPT_BLOCKS: Final = 1_990  # four attempts must fit into a task
 ATTEMPT_WORK_PER_SECOND: Final = WORK_PER_SECOND // (2 * 2 * 10)
 FEE: Final = Wei(WEI_PER_ETHER // 20)
 WORK_PER_FEE: Final = 1_000_000_000_000  # 25 seconds on one core
+# The size limit of models for sentences and photos. It fits MiniLM-L6 (86 MiB) and ConvNeXt-tiny (106 MiB).
+PRETRAINED_BYTES: Final = 128 * 2**20
 
 
 def count_attempt_blocks(

@@ -19,7 +19,7 @@ from zarathustra.formats.open_architecture import OpenArchitecture
 from zarathustra.formats.spec import count_parameters
 from zarathustra.formats.versions import EVALUATOR_3, find_level
 from zarathustra.kinds.predictions.description import PROMISE
-from zarathustra.sdk.competitions.creating.margins import describe_entry_rules
+from zarathustra.sdk.competitions.entry_rules import describe_entry_rules
 from zarathustra.sdk.evaluation.memorization import Recall
 from zarathustra.sdk.evaluation.power_analysis import Advice
 from zarathustra.sdk.evaluation.preflight import (

@@ -17,8 +17,8 @@ from zarathustra.relaying.messages import DEFAULT_ENTRANTS, DEFAULT_MODEL_BYTES,
 from zarathustra.relaying.workload import Workload
 from zarathustra.sdk.network.config import Network
 from zarathustra.sdk.network.relayers import list_relayers
+from zarathustra.sdk.projects.defaults import PRETRAINED_BYTES
 from zarathustra.sdk.projects.definition import Terms
-from zarathustra.sdk.templates.ceilings import PRETRAINED_BYTES
 
 PAID_RELAYERS: Final = 2  # entrants leave their models with this many
 # Relayers are untrusted, and scripts publish without asking. By default, one gets at most the lower of these.

@@ -12,13 +12,13 @@ from devnet.parts.anvil import Anvil
 from tests.kit.chain.live_network import run_network
 from tests.kit.chain.market import ACCOUNTS, CONTRIBUTOR, OWNER
 from tests.kit.media import build_reviews, write_stripes
+from zarathustra.authoring.templates.folders import create_project
 from zarathustra.core.project import SubmissionStatus
 from zarathustra.drafting.baselines.networks import build_random_parameters
 from zarathustra.formats.versions import OPT_IN_FORMATS
 from zarathustra.sdk.accounts.profiles import Profile
 from zarathustra.sdk.network.config import NetworkFile
 from zarathustra.sdk.submissions.tickets import TicketFolder
-from zarathustra.sdk.templates.folders import create_project
 from zarathustra.signing.keystore import KeystoreCost, save_ecdsa_keystore
 
 pytest_plugins = ["tests.kit.chain.anvil_fixture"]

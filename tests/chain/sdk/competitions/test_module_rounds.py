@@ -10,6 +10,8 @@ from tests.kit.chain.competition import prepare_contest
 from tests.kit.file_server import serve_folder
 from tests.kit.module_competitions import Classifier, build_rows, limit_part_rows
 from zarathustra import ModuleRows
+from zarathustra.authoring.module_competitions.creation import write_module_competition
+from zarathustra.authoring.module_competitions.options import ModuleOptions
 from zarathustra.chain.calls import fetch_head
 from zarathustra.core.competition import Phase
 from zarathustra.core.errors import Invalid, Retry
@@ -17,8 +19,6 @@ from zarathustra.core.types import ZERO_ADDRESS
 from zarathustra.datasets.arrays import concatenate_rows, select_rows
 from zarathustra.drafting.options import Options
 from zarathustra.files.weights import encode_weights
-from zarathustra.sdk.module_competitions.creation import write_module_competition
-from zarathustra.sdk.module_competitions.options import ModuleOptions
 from zarathustra.sdk.publishing.flow import check_before_paying
 from zarathustra.sdk.publishing.folders import fit_to_network, load_project
 from zarathustra.sdk.publishing.owner import change_metadata

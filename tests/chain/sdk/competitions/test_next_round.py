@@ -13,9 +13,9 @@ from tests.kit.chain.competition import TERMS, prepare_contest
 from tests.kit.chain.market import TestMarket
 from tests.kit.simnet.projects import METADATA
 from tests.kit.tables import write_credit_table
+from zarathustra.authoring.competitions.creation import Options, build_competition
+from zarathustra.authoring.competitions.next_round import fetch_finished_round, init_next_round
 from zarathustra.core.errors import Invalid
-from zarathustra.sdk.competitions.creating.creation import Options, build_competition
-from zarathustra.sdk.competitions.creating.next_round import fetch_finished_round, init_next_round
 from zarathustra.sdk.projects.folder import PREPROCESSING, load_artefacts, locate_test_set
 from zarathustra.sdk.publishing.owner import change_metadata
 from zarathustra.sdk.training.starter_kit import pull_project

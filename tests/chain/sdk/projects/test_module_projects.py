@@ -11,6 +11,7 @@ from tests.kit.chain.accounts import TERMS, open_account
 from tests.kit.chain.market import ACCOUNTS, OWNER, Verdict
 from tests.kit.saved_projects import write_project_without_a_goal
 from zarathustra import create_continuous
+from zarathustra.authoring.templates.folders import create_project
 from zarathustra.cli.contributor.dry_run import describe_trial
 from zarathustra.core.errors import Invalid
 from zarathustra.core.formatting.amounts import ETH
@@ -21,7 +22,6 @@ from zarathustra.sdk.publishing.check_report import CheckReport
 from zarathustra.sdk.publishing.folders import load_project
 from zarathustra.sdk.publishing.owner import change_metadata, publish_project
 from zarathustra.sdk.submissions.converting import convert_model
-from zarathustra.sdk.templates.folders import create_project
 from zarathustra.sdk.training.starter_kit import pull_project
 from zarathustra.store.unixfs import compute_cid
 from zarathustra.telemetry.user_warnings import print_warnings

@@ -10,9 +10,9 @@ from tests.kit.chain.accounts import open_account, publish
 from tests.kit.chain.market import ACCOUNTS, OPERATOR_KEYS, OWNER, Verdict, deploy_market
 from tests.kit.line_project import LINE_TERMS, build_artefacts, build_model, build_successor
 from tests.kit.waiting import until, within
+from zarathustra.authoring.continuous.successors import load_last_champion
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.sdk.audits.disputes import fetch_disputable
-from zarathustra.sdk.continuous.successors import load_last_champion
 from zarathustra.sdk.hub_export.folder import fetch_hub_files
 from zarathustra.sdk.inference.loading import fetch_predictor
 from zarathustra.sdk.network import polling

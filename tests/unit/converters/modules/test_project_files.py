@@ -11,6 +11,7 @@ from torch.nn import functional
 from tests.kit.scoring.artefacts import SEED
 from tests.kit.scoring.engines import score_job
 from zarathustra import encode_model, from_module, to_torch
+from zarathustra.authoring.templates.folders import create_project
 from zarathustra.core.promotion import mean_score
 from zarathustra.core.types import ProjectId
 from zarathustra.files.weights import fit_parameters
@@ -19,7 +20,6 @@ from zarathustra.scoring.jobs import ScoringJob
 from zarathustra.sdk.projects.folder import ARCHITECTURE, BASE, INITIAL, load_artefacts
 from zarathustra.sdk.publishing.folders import load_project
 from zarathustra.sdk.publishing.owner import check_artefacts
-from zarathustra.sdk.templates.folders import create_project
 
 
 def write_project(folder: Path, module: nn.Module, example: torch.Tensor) -> None:

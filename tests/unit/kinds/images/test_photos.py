@@ -18,6 +18,9 @@ from tests.kit.guides import run_export_example
 from tests.kit.media import write_stripes
 from tests.kit.onnx_models import predict
 from zarathustra import Invalid, load_predictor
+from zarathustra.authoring.competitions.creation import Draft, Options, build_competition, write_draft
+from zarathustra.authoring.competitions.next_round import FinishedRound, init_next_round
+from zarathustra.authoring.templates.ceilings import describe_pretrained_architecture
 from zarathustra.converters import import_model
 from zarathustra.drafting import labels
 from zarathustra.drafting.options import IMAGE_SIDES
@@ -29,10 +32,7 @@ from zarathustra.formats.open_architecture import Output, is_open_architecture, 
 from zarathustra.formats.preprocessing import ImagePreprocessing, Target
 from zarathustra.kinds import originals
 from zarathustra.kinds.images.files import ORIENTATION, PhotoSize, load_images
-from zarathustra.sdk.competitions.creating.creation import Draft, Options, build_competition, write_draft
-from zarathustra.sdk.competitions.creating.next_round import FinishedRound, init_next_round
 from zarathustra.sdk.publishing.folders import load_project
-from zarathustra.sdk.templates.ceilings import describe_pretrained_architecture
 
 OPTIONS = Options(deadline=4_000_000_000, holdout=0.455)
 MEAN, STD = np.array([0.485, 0.456, 0.406])[:, None, None], np.array([0.229, 0.224, 0.225])[:, None, None]

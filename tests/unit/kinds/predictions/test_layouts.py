@@ -10,6 +10,7 @@ import pytest
 from click.testing import CliRunner
 
 from tests.kit.prediction_files import DEADLINE, build, get_template, make_solution, write_data
+from zarathustra.authoring.competitions.creation import build_competition
 from zarathustra.cli.owner.init import init
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
@@ -18,7 +19,6 @@ from zarathustra.formats.archives import iter_members
 from zarathustra.kinds.predictions.entries import convert_predictions
 from zarathustra.kinds.predictions.table_split import split_table
 from zarathustra.kinds.table.files import write_table
-from zarathustra.sdk.competitions.creating.creation import build_competition
 from zarathustra.sdk.evaluation.holdout import score_as_operators
 from zarathustra.sdk.publishing.check_report import CheckReport
 from zarathustra.sdk.publishing.folders import load_project

@@ -12,6 +12,7 @@ from scipy import stats
 from sklearn import metrics
 
 from tests.kit.prediction_files import DEADLINE, build, get_template, make_solution, write_data
+from zarathustra.authoring.competitions.creation import init_competition
 from zarathustra.core.errors import Invalid
 from zarathustra.datasets.tables import arrow_files
 from zarathustra.drafting.options import Options, Secrets
@@ -24,7 +25,6 @@ from zarathustra.kinds.predictions.data_folder import list_data_files
 from zarathustra.kinds.predictions.description import FAR_OFF, HARD_LABELS, PROMISE
 from zarathustra.kinds.predictions.entries import convert_predictions
 from zarathustra.kinds.predictions.restoring import restore_predictions
-from zarathustra.sdk.competitions.creating.creation import init_competition
 from zarathustra.sdk.evaluation.holdout import compute_unclipped_value, is_clipped, score_as_operators
 from zarathustra.sdk.inference.loading import NoModel, load_predictor
 from zarathustra.sdk.publishing.folders import load_project

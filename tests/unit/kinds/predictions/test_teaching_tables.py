@@ -9,10 +9,10 @@ import pandas as pd
 import pytest
 
 from tests.kit.prediction_files import DEADLINE, build, get_template, make_solution, write_data
+from zarathustra.authoring.competitions.creation import build_competition, init_competition
 from zarathustra.core.errors import Invalid
 from zarathustra.drafting.options import Options
 from zarathustra.relaying.public_split import build_public_split
-from zarathustra.sdk.competitions.creating.creation import build_competition, init_competition
 
 CLASS = Options(deadline=DEADLINE, target="y", is_invited=True, is_predictions=True)
 MODELS = replace(CLASS, is_predictions=False, baseline="linear")

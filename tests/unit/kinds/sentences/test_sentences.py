@@ -22,6 +22,9 @@ from torch import Tensor, nn
 from tests.kit.guides import run_export_example
 from tests.kit.media import FILLER, MOODS, build_reviews
 from zarathustra import Invalid, OpenFolder, load_predictor
+from zarathustra.authoring.competitions.creation import Draft, Options, build_competition, write_draft
+from zarathustra.authoring.competitions.next_round import FinishedRound, init_next_round
+from zarathustra.authoring.templates.ceilings import describe_pretrained_architecture
 from zarathustra.cli.owner.predict import export
 from zarathustra.converters.encoders import find_labels, validate_encoder
 from zarathustra.drafting.options import Secrets
@@ -32,10 +35,7 @@ from zarathustra.formats.preprocessing import Target, encode_preprocessing, pars
 from zarathustra.kinds.loading import load_table
 from zarathustra.kinds.sentences.fitting import fit_sentences
 from zarathustra.kinds.sentences.recognition import select_sentences
-from zarathustra.sdk.competitions.creating.creation import Draft, Options, build_competition, write_draft
-from zarathustra.sdk.competitions.creating.next_round import FinishedRound, init_next_round
 from zarathustra.sdk.publishing.folders import load_project
-from zarathustra.sdk.templates.ceilings import describe_pretrained_architecture
 
 OPTIONS = Options(deadline=4_000_000_000, target="label", prize="2 ETH", secrets=Secrets())
 REVIEWS, NEW = build_reviews(3_000), build_reviews(60, seed=1)

@@ -8,6 +8,7 @@ import numpy as np
 import pytest
 from safetensors.numpy import load
 
+from zarathustra.authoring.competitions.creation import Options, build_competition, init_competition
 from zarathustra.core.errors import Invalid
 from zarathustra.core.promotion import mean_score
 from zarathustra.drafting.options import Secrets
@@ -15,7 +16,6 @@ from zarathustra.drafting.split_column import SPLIT_COLUMN
 from zarathustra.drafting.tensors import INPUT
 from zarathustra.formats.metadata import parse_metadata
 from zarathustra.formats.release_key import find_private_key
-from zarathustra.sdk.competitions.creating.creation import Options, build_competition, init_competition
 from zarathustra.sdk.competitions.sealing import unseal_leaderboard
 from zarathustra.sdk.projects.folder import locate_test_set
 from zarathustra.sdk.publishing.folders import NO_RELEASE_KEY, load_project

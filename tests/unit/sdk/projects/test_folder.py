@@ -8,6 +8,7 @@ import pytest
 from safetensors.numpy import load, save
 
 from tests.kit.scoring.artefacts import data_evaluator
+from zarathustra.authoring.templates.folders import SCAFFOLD, create_project
 from zarathustra.core.errors import Invalid
 from zarathustra.core.promotion import LEVEL
 from zarathustra.formats.architecture import parse_architecture
@@ -16,7 +17,6 @@ from zarathustra.formats.versions import EVALUATOR_3, EVALUATOR_4, find_format, 
 from zarathustra.kinds.text.model import describe_model
 from zarathustra.sdk.projects.folder import ARCHITECTURE, BASE, DATA, EVALUATOR, INITIAL, METADATA, load_artefacts
 from zarathustra.sdk.publishing.owner import check_artefacts
-from zarathustra.sdk.templates.folders import SCAFFOLD, create_project
 
 DROP_BOX = "https://drop.example.org"
 

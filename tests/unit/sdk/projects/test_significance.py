@@ -8,6 +8,7 @@ import pytest
 
 from tests.kit.promotion import build_run, draw_errors, earn
 from tests.kit.scoring.artefacts import evaluator
+from zarathustra.authoring.templates.folders import SCAFFOLD, create_project
 from zarathustra.core.errors import Invalid
 from zarathustra.core.project import RewardRule
 from zarathustra.core.promotion import LEVEL, ModelRun
@@ -19,7 +20,6 @@ from zarathustra.sdk.projects.folder import load_terms
 from zarathustra.sdk.projects.significance import validate_level
 from zarathustra.sdk.projects.terms import validate_terms
 from zarathustra.sdk.publishing.folders import ANY_LIMITS, load_project
-from zarathustra.sdk.templates.folders import SCAFFOLD, create_project
 from zarathustra.wire.evaluator import EvaluateRequest
 
 TERMS = load_terms(SCAFFOLD, ANY_LIMITS)

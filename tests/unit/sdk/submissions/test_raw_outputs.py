@@ -8,6 +8,7 @@ from onnx import TensorProto, helper
 from sklearn.linear_model import LogisticRegression
 
 from tests.kit.scoring.artefacts import SEED
+from zarathustra.authoring.templates.folders import create_project
 from zarathustra.core.errors import Invalid
 from zarathustra.formats.metadata import parse_metadata, restore_terms
 from zarathustra.formats.model_file import read_model
@@ -17,7 +18,6 @@ from zarathustra.sdk.evaluation.soundness import validate_soundness
 from zarathustra.sdk.projects.folder import load_artefacts
 from zarathustra.sdk.publishing.folders import load_project
 from zarathustra.sdk.submissions.converting import _import_for_project
-from zarathustra.sdk.templates.folders import create_project
 
 ROWS = np.float32([[-1, 0.5], [2, 1], [0, 3], [1, -2]])
 EXPECTED = {"Sigmoid": 1 / (1 + np.exp(-ROWS)), "Softmax": np.exp(ROWS) / np.exp(ROWS).sum(axis=1, keepdims=True)}

@@ -40,7 +40,7 @@ async def test_wheel_installs_from_its_url_without_the_services(tmp_path):
         await asyncio.to_thread(run_uv, "install", "--no-cache", "--no-deps", "--target", tmp_path, url)
     installed = Distribution.at(tmp_path / DIST_INFO)
     files, required = set(map(str, installed.files)), {Requirement(one).name for one in installed.requires}
-    assert {"bin/zarathustra", "zarathustra/py.typed", "zarathustra/sdk/scaffold/terms.toml"} <= files
+    assert {"bin/zarathustra", "zarathustra/py.typed", "zarathustra/authoring/scaffold/terms.toml"} <= files
     assert not [one for one in files if one.startswith("zarathustra/network/") or one.endswith(".pyc")]
     assert required & {"aiokafka", "pyblst", "safe-pysha3", "torch", "web3", "zarathustra-avs"} == {"torch", "web3"}
     assert parse_install_source(installed.read_text("direct_url.json")) == url

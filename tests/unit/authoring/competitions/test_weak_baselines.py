@@ -1,0 +1,118 @@
+"""Tests that a prize is offered only for beating a real baseline, and that `check` keeps what creation found."""
+
+import json
+
+import numpy as np
+import pandas as pd
+import pytest
+
+from tests.kit.media import build_reviews
+from tests.kit.prediction_files import DEADLINE, make_solution, write_data
+from zarathustra.authoring.competitions.creation import build_competition, init_competition
+from zarathustra.core.errors import Invalid
+from zarathustra.drafting.baselines.extreme_targets import find_extreme_values
+from zarathustra.drafting.findings import WeakBaseline
+from zarathustra.drafting.options import Options
+from zarathustra.drafting.split_column import SPLIT_COLUMN
+from zarathustra.sdk.evaluation.holdout import score_test_set
+from zarathustra.sdk.projects.creation_warnings import load_creation_warnings
+from zarathustra.sdk.publishing.checking import check_contents
+from zarathustra.sdk.publishing.folders import load_project
+
+pytest_plugins = ["tests.kit.short_boosting"]
+pytestmark = pytest.mark.usefixtures("short_boosting")
+
+X, Z, *NOISE = np.random.default_rng(0).normal(size=(4, 800))
+Y = X + NOISE[0] / 2
+GRADES = np.array(["low", "fair", "good", "top"])[np.digitize(Y, [-1, 0, 1])]
+TARGETS = {
+    "rmse": {"y": Y},
+    "auc": {"y": np.where(Y > 0, "churn", "stay")},
+    "accuracy": {"y": GRADES},
+    "log-loss": {"y": GRADES},
+    "map@2": {"y": GRADES},
+    "mean-accuracy": {"y": Y > 0, "other": Z + NOISE[1] / 2 > 0},
+    None: {"y": 1 * (Y > 0.5), "other": 1 * (abs(Y) <= 0.5), "third": 1 * (Y < -0.5)},  # one-hot
+}
+
+
+@pytest.mark.parametrize("metric", TARGETS)
+async def test_predictions_on_one_table_get_a_trained_baseline(metric):
+    _, *others = targets = TARGETS[metric]
+    roles = {"target": "y", "other_targets": others, "positive_class": "churn" if metric == "auc" else None}
+    options = Options(deadline=DEADLINE, holdout=0.65, metric=metric, is_predictions=True, **roles)
+    draft = build_competition(pd.DataFrame({"x": X, "z": Z, **targets}), options)
+    constant, baseline = draft.estimates
+    (scores,) = await score_test_set(draft.artefacts, draft.test_set)
+
+    best = draft.measure.best
+    assert best - scores.champion_score < 0.8 * (best - constant.score)
+    assert scores.champion_score == pytest.approx(baseline.score, abs=2)
+    assert not any(isinstance(warning, WeakBaseline) for warning in draft.warnings)
+
+
+def test_predictions_without_a_usable_column_get_a_constant_that_cannot_be_published():
+    table = pd.DataFrame({"code": [f"c{row}" for row in range(800)], "y": Y})
+    draft = build_competition(table, Options(deadline=DEADLINE, holdout=0.65, target="y", is_predictions=True))
+    (warning,) = (warning for warning in draft.warnings if isinstance(warning, WeakBaseline))
+    assert warning.startswith("No model could be trained")
+
+
+@pytest.mark.parametrize(
+    ("options", "is_weak"), [({}, True), ({"baseline": "linear"}, False), ({"is_invited": True}, False)]
+)
+def test_linear_baseline_for_many_classes_must_be_chosen_for_a_prize(options, is_weak):
+    table = pd.DataFrame({"x": X, "y": np.argsort(np.argsort(Y)) * 21 // 800})
+    draft = build_competition(table, Options(deadline=DEADLINE, holdout=0.65, target="y", has_classes=True, **options))
+    assert any(isinstance(warning, WeakBaseline) for warning in draft.warnings) == is_weak
+
+
+@pytest.mark.parametrize("is_predictions", [False, True])
+async def test_one_mistyped_training_label_does_not_weaken_the_baseline(is_predictions):
+    table = pd.DataFrame({"x": X, "z": Z, "y": Y, SPLIT_COLUMN: ["train"] * 300 + ["test"] * 500})
+    options = Options(deadline=DEADLINE, target="y", is_predictions=is_predictions)
+    clean, mistyped = (build_competition(one, options) for one in (table, table.assign(y=np.append(190, Y[1:]))))
+    errors = []
+    for draft in (clean, mistyped):
+        (scores,) = await score_test_set(draft.artefacts, draft.test_set)
+        errors.append(draft.measure.to_value(scores.champion_score))
+
+    assert errors[1] == pytest.approx(errors[0], rel=0.01)
+    assert "extreme targets" not in clean.notes
+    assert is_predictions or mistyped.notes["extreme targets"].endswith("typos: 190")
+
+
+@pytest.mark.parametrize(
+    ("values", "count"),
+    [([*Y, -50, 60], 2), ([*Y, 5], 0), ([*Y, *[50] * 4], 0), ([*np.zeros(500), 1], 0), ([*Y, *range(5, 60, 5)], 0)],
+    ids=["two typos", "near", "a cluster", "a rare event", "a heavy tail"],
+)
+def test_only_a_few_isolated_targets_are_extreme(values, count):
+    assert find_extreme_values(np.array(values)).sum() == count
+
+
+async def test_weak_baseline_is_refused_until_its_file_is_replaced(tmp_path):
+    folder = tmp_path / "reviews"
+    init_competition(folder, build_reviews(720), Options(deadline=DEADLINE, holdout=0.7, target="label"))
+    (folder / "architecture.json").write_bytes((folder / "architecture.json").read_bytes() + b"\n")
+    with pytest.raises(Invalid, match=r"only a linear model.*train\.py"):
+        await check_contents(load_project(folder), 12)
+
+    (folder / "initial.safetensors").write_bytes(b"a fine-tuned model")
+    assert load_creation_warnings(folder) == []
+
+
+async def test_constant_baseline_of_a_solution_is_refused_without_a_stated_prize_too(tmp_path):
+    init_competition(tmp_path / "p", write_data(tmp_path), Options(deadline=DEADLINE, solution=make_solution()))
+    with pytest.raises(Invalid, match="The baseline is a constant"):
+        await check_contents(load_project(tmp_path / "p"), 12)
+
+
+def test_finding_about_the_data_outlasts_a_new_baseline_and_new_ceilings(tmp_path):
+    folder, options = tmp_path / "p", Options(deadline=DEADLINE, target="y", baseline="linear", is_invited=True)
+    init_competition(folder, pd.DataFrame({"x": X, "y": 2 * X}), options)
+    architecture = json.loads((folder / "architecture.json").read_text())
+    (folder / "architecture.json").write_text(json.dumps(architecture | {"max_work": 1_000}))
+    (folder / "initial.safetensors").write_bytes(b"another model")
+    (warning,) = load_creation_warnings(folder)
+    assert "follows almost exactly from 'x'" in warning

@@ -1,0 +1,73 @@
+"""Tests which part of an owner's script is published as `model.py`, and which checkpoints `--weights` reads."""
+
+import numpy as np
+import pytest
+import torch
+from safetensors.torch import save_model
+from torch import nn
+
+from zarathustra import Invalid
+from zarathustra.authoring.continuous.model_source import build_module, find_source, read_own_file
+
+SCRIPT = """
+from torch import nn
+
+width = "a password"
+DEPTH = 2
+
+def block(width):
+    return nn.Linear(width, width)
+
+class Net(nn.Sequential):
+    def __init__(self, width=3):
+        super().__init__(*(block(width) for _ in range(DEPTH)))
+
+module = Net()
+print("publishing")
+"""
+
+
+def test_source_builds_the_class_and_leaves_out_the_rest_of_the_script(tmp_path):
+    (tmp_path / "script.py").write_text(SCRIPT)
+    module = read_own_file(tmp_path / "script.py").execute()["module"]
+
+    (tmp_path / "model.py").write_text(source := find_source(module))
+
+    assert repr(read_own_file(tmp_path / "model.py").execute()["Net"]()) == repr(module)
+    assert "password" not in source
+    assert "publishing" not in source
+
+
+def test_module_made_of_library_classes_is_listed():
+    assert "#   (0): Linear(in_features=2" in find_source(nn.Sequential(nn.Linear(2, 1)))
+
+
+@pytest.fixture
+def tied(tmp_path):
+    (tmp_path / "script.py").write_text(
+        f"{SCRIPT}module[1].weight = module[0].weight\nmodule[1].bias.requires_grad = False"
+    )
+    return f"{tmp_path / 'script.py'}:module"
+
+
+def test_weights_may_be_any_checkpoint_that_submit_reads(tied, tmp_path):
+    trained, _ = build_module(tied, None)
+    state = trained.state_dict()
+    torch.save({"model": state, "epoch": 3}, tmp_path / "nested.pt")
+    torch.save(trained.state_dict(prefix="module._orig_mod."), tmp_path / "wrapped.pt")
+    save_model(trained, tmp_path / "model.safetensors")
+    np.savez(tmp_path / "arrays.npz", **{name: one.numpy() for name, one in state.items()})
+
+    for name in ("nested.pt", "wrapped.pt", "model.safetensors", "arrays.npz", "."):
+        torch.testing.assert_close(build_module(tied, tmp_path / name)[0].state_dict(), state)
+
+
+def test_tensors_that_a_checkpoint_lacks_are_named(tied, tmp_path):
+    state = build_module(tied, None)[0].state_dict()
+    for missing in ("0.bias", "1.bias"):
+        torch.save({name: one for name, one in state.items() if name != missing}, tmp_path / missing)
+
+    with pytest.raises(Invalid, match=r"lacks .*`0\.bias`"):
+        build_module(tied, tmp_path / "0.bias")
+    with pytest.raises(Invalid, match=r"lacks `1\.bias`.*whole state dict"):
+        build_module(tied, tmp_path / "1.bias")

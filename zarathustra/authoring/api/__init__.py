@@ -1,0 +1,1 @@
+"""The synchronous `create_…` functions. Import them from `zarathustra`."""

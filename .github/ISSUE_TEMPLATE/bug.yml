@@ -26,7 +26,7 @@ body:
     id: version
     attributes:
       label: Version or commit
-      placeholder: 0.12.0.dev0, or the output of `git rev-parse HEAD`
+      placeholder: 0.13.0.dev0, or the output of `git rev-parse HEAD`
     validations:
       required: true
   - type: dropdown

@@ -14,7 +14,7 @@ name: zarathustra
 x-logs: &logs {driver: json-file, options: {max-size: 20m, max-file: "5"}} # Docker's default fills the disk
 
 x-own: &own # our containers: no privileges, and read-only except for /tmp and volumes
-  image: ${RUNTIME_IMAGE:-zarathustra:0.12.0.dev0}
+  image: ${RUNTIME_IMAGE:-zarathustra:0.13.0.dev0}
   read_only: true
   cap_drop: [ALL]
   security_opt: ["no-new-privileges:true"]
@@ -48,7 +48,7 @@ x-built: &built {image: {condition: service_completed_successfully}}
 
 x-evaluator: &evaluator
   <<: *own
-  image: ${EVALUATOR_IMAGE:-${RUNTIME_IMAGE:-zarathustra:0.12.0.dev0}}
+  image: ${EVALUATOR_IMAGE:-${RUNTIME_IMAGE:-zarathustra:0.13.0.dev0}}
   depends_on: *built
   command: [services.evaluator]
   environment: # never the whole .env: it has secrets, and untrusted models run here
@@ -197,7 +197,7 @@ services:
   torch-image:
     <<: *job
     profiles: [torch]
-    image: ${EVALUATOR_IMAGE:-zarathustra-evaluator:0.12.0.dev0}
+    image: ${EVALUATOR_IMAGE:-zarathustra-evaluator:0.13.0.dev0}
     build: {context: ../.., dockerfile: deploy/docker/Dockerfile, target: evaluator}
     command: [zarathustra.cli, --version]
 
@@ -475,7 +475,7 @@ services:
   relayer-evaluator:
     <<: *evaluator
     profiles: [relayer, demo]
-    image: ${RUNTIME_IMAGE:-zarathustra:0.12.0.dev0}
+    image: ${RUNTIME_IMAGE:-zarathustra:0.13.0.dev0}
     networks: [relayer-scoring]
 
   # ---- monitoring

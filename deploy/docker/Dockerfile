@@ -1,7 +1,7 @@
 # Two images from one file. `runtime` runs every service. `evaluator` adds torch, which only the engines `cpu` and
 # `cuda` need.
 #
-#   docker build -f deploy/docker/Dockerfile --target runtime -t zarathustra:0.12.0.dev0 .
+#   docker build -f deploy/docker/Dockerfile --target runtime -t zarathustra:0.13.0.dev0 .
 #
 # A release pins the base by digest: --build-arg BASE=docker.io/library/python@sha256:…
 ARG BASE=docker.io/library/python:3.14-slim-bookworm
@@ -57,7 +57,7 @@ COPY devnet /own/devnet
 RUN python3 -m compileall -q --invalidation-mode=checked-hash /own
 
 FROM ${BASE} AS common
-ARG VERSION=0.12.0.dev0
+ARG VERSION=0.13.0.dev0
 ARG REVISION=unknown
 LABEL org.opencontainers.image.title="Zarathustra" \
       org.opencontainers.image.licenses="Apache-2.0" \

@@ -11,19 +11,8 @@ from tools.promises import Promises, load_promises, read_promises
 pytestmark = pytest.mark.torch  # the public API includes modules that import it
 
 (SNAPSHOT,) = (GOLDEN / "promises").glob("*.json")
-MODULE_ARGUMENTS = (
-    *("module", "test", "validation", "loss", "call", "collate", "higher_is_better", "best", "proven"),
-    *("description", "after", "ignore_index", "ordered", "hosted_at", "labels"),
-)
 # Patterns of what is gone on purpose, by the words that name it in the changelog's upgrade steps.
-REMOVED: dict[str, tuple[str, ...]] = {
-    "`--private`": ("zarathustra * --private",),
-    "`zarathustra run dropbox`": ("zarathustra run service dropbox",),
-    "`is_for_python`": ("api *is_for_python*",),
-    "`from_torch`": ("zarathustra.from_torch", "api from_torch*"),
-    "`from_adapted`": ("zarathustra.from_adapted", "api from_adapted*"),
-    "`create_competition(module=…)`": tuple(f"api create_competition({name})*" for name in MODULE_ARGUMENTS),
-}
+REMOVED: dict[str, tuple[str, ...]] = {}
 
 
 def test_snapshot_is_of_the_latest_release_in_the_changelog() -> None:

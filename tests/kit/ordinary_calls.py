@@ -37,8 +37,8 @@ FOLDER = Path("project")
 PRIZE = {"prize": "1 ETH", "deadline": "30d"}
 SHOWN_ROWS = 3
 # The lists in the file of a network that the last release deployed.
-ENGINES = ("float32", "exact", "cpu")
-FORMATS = ("float32", *(f"evaluator/{n}" for n in range(2, 12)), *(f"architecture/{n}" for n in range(2, 6)))
+ENGINES = ("float32", "exact")
+FORMATS = ("float32", *(f"evaluator/{n}" for n in range(2, 13)), *(f"architecture/{n}" for n in range(2, 6)))
 MONEY = ("prize", "pool", "max_reward", "guaranteed", "margin", "reward_rule", "invited_entries")
 MODEL_FILE = """
 import torch
@@ -101,8 +101,10 @@ def table_for_a_class():
 @call
 def table_with_the_owners_model():
     table = build_table()[["size", "age", "price"]]
-    model = DecisionTreeRegressor(max_depth=2, random_state=0).fit(table[["size", "age"]][:50], table["price"][:50])
-    draft = zarathustra.create_competition(FOLDER, table[50:], target="price", model=model, **PRIZE)
+    table["zarathustra_split"] = np.repeat(["train", "leaderboard", "test"], [1_000, 200, 800])
+    public = table[:1_000]
+    model = DecisionTreeRegressor(max_depth=6, random_state=0).fit(public[["size", "age"]], public["price"])
+    draft = zarathustra.create_competition(FOLDER, table, target="price", model=model, **PRIZE)
     return describe_competition(draft) | predict(table[:SHOWN_ROWS])
 
 
@@ -110,6 +112,11 @@ def table_with_the_owners_model():
 def table_for_prediction_files():
     draft = zarathustra.create_competition(FOLDER, build_table(), target="price", predictions=True, **PRIZE)
     return describe_competition(draft)
+
+
+@call
+def table_with_a_kept_leak():
+    return create_on_table(target="grade", drop=["sold"], keep=["price"], **PRIZE)
 
 
 @call

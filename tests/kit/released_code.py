@@ -7,7 +7,7 @@ from zipfile import ZipFile
 
 from tests.kit.paths import ROOT
 
-LAST_RELEASE = "619627df"
+LAST_RELEASE = "c868d821"
 LAST_UNCAPPED = "1a8cd756"  # release 0.8.0, which tests run only to create stored state
 TAG_0_8 = "0.8.0.dev0"  # of its image
 

@@ -21,7 +21,7 @@ from zarathustra.core.outcomes import Code, Outcome
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Topic
 from zarathustra.formats.evaluators.holdout import BLOCKS, find_holdout
-from zarathustra.formats.versions import EVALUATOR_12, STANDARD_FORMATS
+from zarathustra.formats.versions import EVALUATOR_12
 from zarathustra.operator.assessment import Assessor, Evaluate
 from zarathustra.wire.evaluator import EvaluateRequest, EvaluateResult
 
@@ -81,17 +81,14 @@ async def test_goal_is_certified_without_being_listed(net: Simnet) -> None:
     assert await settle_baseline(net, goal_evaluator(), **files) == (Outcome.NOT_IMPROVED, {Code.VALID})
 
 
-@pytest.mark.parametrize(("formats", "outcome"), [(STANDARD_FORMATS, Outcome.EXPIRED), ((), Outcome.NOT_IMPROVED)])
-async def test_evaluator_12_is_certified_unless_formats_omits_it(
-    net: Simnet, formats: tuple[str, ...], outcome: Outcome
-) -> None:
+async def test_packages_are_certified_without_being_listed(net: Simnet) -> None:
     for operator in net.operators:
-        net.add(f"performer-{operator.number}", build_performer(operator, formats=formats))
+        net.add(f"performer-{operator.number}", build_performer(operator, formats=("evaluator/11",)))
     data = packed_data({"lab.py": ""})
     await net.open_client(OWNER_KEY).writer.add(data)
     raw = packed_request(data, "loss = (model(x) - x) ** 2", EVALUATOR_12).evaluator
     files = {"architecture_cid": ARCHITECTURE, "parameters_cid": goal_weights(0.5)}
-    assert (await settle_baseline(net, raw, **files))[0] == outcome
+    assert (await settle_baseline(net, raw, **files))[0] == Outcome.NOT_IMPROVED
 
 
 @pytest.mark.usefixtures("hidden_is_new")

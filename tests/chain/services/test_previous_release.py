@@ -16,8 +16,7 @@ import pytest
 from devnet.parts.anvil import Anvil
 from devnet.parts.ports import find_free_port
 from tests.kit.chain.competition import ENTRANTS, PRIZE_TERMS, Contest
-from tests.kit.chain.market import ACCOUNTS, OPERATOR_KEYS, OWNER, TestMarket, Verdict, make_params
-from tests.kit.chain.releases import on_unsealed_contracts
+from tests.kit.chain.market import ACCOUNTS, OPERATOR_KEYS, OWNER, TestMarket, Verdict
 from tests.kit.paths import ROOT
 from tests.kit.relayer import BOARD_ARTEFACTS, FUNDS, LABELS, RELAYER, RELAYER_KEY, add_release_key
 from tests.kit.released_code import LAST_RELEASE, extract_runnable_release
@@ -26,12 +25,9 @@ from tests.kit.scoring.evaluator_service import wait_until_ready
 from tests.kit.store.stores import serve_store
 from tests.kit.uploads import build_large_model, prepare_for
 from tests.kit.waiting import until, within
-from zarathustra.chain import abi
-from zarathustra.chain.contracts import SendingContract
-from zarathustra.chain.deployments.deploy import add_gateways, deploy_market
+from zarathustra.chain.deployments.deploy import add_gateways
 from zarathustra.chain.deployments.deployment import dump_record
 from zarathustra.chain.gateways import GatewaysContract
-from zarathustra.chain.governing.administration import admit_market
 from zarathustra.core.errors import Retry
 from zarathustra.core.types import OperatorId
 from zarathustra.formats.versions import KNOWN_FORMATS
@@ -85,27 +81,6 @@ ENTER_ALL = """from zarathustra.sdk.competitions.entrant.registration import Ent
             folder = TicketFolder(pathlib.Path("tickets"))
             for model in models:
                 await enter_competition(client, folder, project, model, options, print)"""
-# All of an operator's services read a task through this reader before they propose, vote or count votes.
-READ_TASK = """
-import asyncio, pathlib, sys
-from zarathustra.chain.deployments.deployment import load_record
-from zarathustra.chain.nodes.rpc import HttpRpc
-from zarathustra.chain.reader import ChainTaskReader
-from zarathustra.core.errors import Invalid
-
-async def main(url, task_id):
-    reasons = []
-    async with HttpRpc([url]) as rpc:
-        for name in ("before.json", "after.json"):
-            try:
-                deployment = load_record(pathlib.Path(name)).deployment
-                await ChainTaskReader(rpc, deployment).fetch_task(bytes.fromhex(task_id))
-            except Invalid as error:
-                reasons.append(error.reason.code)
-    assert reasons == ["unknown_market", "bad_setting"], reasons
-
-asyncio.run(main(*sys.argv[1:]))
-"""
 
 
 @dataclass(frozen=True)
@@ -179,7 +154,6 @@ class Programs:
 
 
 @pytest.mark.slow
-@on_unsealed_contracts
 @pytest.mark.parametrize("is_client_old", [False, True], ids=["old_services", "old_client"])
 async def test_client_and_peer_work_with_services_of_the_other_release(
     market: TestMarket, anvil: Anvil, tmp_path: Path, is_client_old: bool
@@ -201,7 +175,6 @@ async def test_client_and_peer_work_with_services_of_the_other_release(
 
 
 @pytest.mark.slow
-@on_unsealed_contracts
 @pytest.mark.parametrize("is_client_old", [False, True], ids=["old_relayer", "old_client"])
 async def test_best_entry_is_kept_by_a_relayer_of_the_other_release(
     market: TestMarket, anvil: Anvil, tmp_path: Path, is_client_old: bool
@@ -236,26 +209,6 @@ async def test_best_entry_is_kept_by_a_relayer_of_the_other_release(
     counting = invited[0]
     assert (await contest.reader.holdout.fetch_choice(2, account)).commitments == (counting.commitment,)
     assert (counting.is_stored, counting.public_score) == (True, shown.score)
-
-
-@pytest.mark.slow
-@on_unsealed_contracts
-async def test_previous_release_cannot_read_a_sealed_task_and_so_casts_no_vote(
-    market: TestMarket, anvil: Anvil, tmp_path: Path
-) -> None:
-    (tmp_path / "before.json").write_text(dump_record(market.record))
-    market = replace(market, record=await deploy_market(market.owner, market.rpc, market.record, 1))
-    (tmp_path / "after.json").write_text(dump_record(market.record))
-    await market.publish_operator_keys()
-    call = admit_market(1, market.record.markets[0].addresses[abi.AVS_LOGIC])
-    await SendingContract(market.owner, market.record.get_contract(call.contract)).send(call.function, *call.arguments)
-    project_id = await market.owner_market.create_project(make_params())
-    await market.certify(Verdict())
-    await market.commit_and_offer(project_id, MODEL)
-
-    old, _ = prepare_releases(Contest(market, "", tmp_path), anvil)
-    async with old.start(READ_TASK, anvil.url, (await market.open_task()).task_id.hex()) as process:
-        assert await asyncio.wait_for(process.wait(), CLIENT_SECONDS) == 0
 
 
 def prepare_releases(contest: Contest, anvil: Anvil) -> tuple[Programs, Programs]:

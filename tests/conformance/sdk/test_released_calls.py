@@ -25,65 +25,7 @@ class Change:
         return any(fnmatchcase(fact, pattern) for pattern in self.facts)
 
 
-EXCEPTIONS: dict[str, Change] = {
-    "one format": Change(
-        "Each kind of project is written in its newest format. That changes no score, split or term.",
-        calls=(
-            "table_of_prices",
-            "table_with_two_classes",
-            "table_without_a_prize_on_a_network",
-            "table_with_groups_on_a_network",
-            "table_for_a_class",
-            "table_for_prediction_files",
-            "module_with_class_names",
-            "module_with_id2label",
-            "module_with_id2label_and_numbered_classes",
-            "module_for_a_regression_on_a_network",
-            "module_with_tags_on_a_network",
-            "module_with_a_small_mask",
-            "module_with_ignored_tokens",
-            "module_with_the_owners_loss",
-            "module_with_groups_that_differ_in_case",
-            "module_on_windows_from_data_loaders",
-            "module_with_shuffled_rows_for_a_class",
-            "command_for_a_table",
-            "command_for_an_example",
-            "continuous_with_the_owners_package",
-        ),
-        facts=("formats.evaluator",),
-    ),
-    "a secret seed": Change(
-        "With a public seed, an entrant who knows the table's order knows which rows are hidden.",
-        calls=(
-            "table_of_prices",
-            "table_with_two_classes",
-            "table_without_a_prize_on_a_network",
-            "command_for_a_table",
-        ),
-        facts=(
-            "split",
-            "scores.*",
-            "predict.first values",
-            "predict.probabilit*",
-            "onnx.outputs.probabilities.first *",
-        ),
-    ),
-    "a margin instead of a guarantee": Change(
-        "On so few hidden rows, a lucky copy of the baseline took the guaranteed part.",
-        calls=("table_with_groups_on_a_network", "command_for_a_table"),
-        facts=("*.guaranteed",),
-    ),
-    "the host's model needs the host's split": Change(
-        "A model that was fitted on hidden rows keeps every better entry from winning.",
-        calls=("table_with_the_owners_model",),
-        facts=("failure",),
-    ),
-    "a goal is required": Change(
-        "The rule without a goal clips losses, so a far worse model could win.",
-        calls=("continuous_without_a_goal",),
-        facts=("failure",),
-    ),
-}
+EXCEPTIONS: dict[str, Change] = {}
 
 
 @pytest.fixture(scope="module")

@@ -3,16 +3,12 @@
 import json
 from pathlib import Path
 
-from devnet.contributor import open_account
 from tests.kit.containers.release import NAME, PODS, build_image, deploy, forward, kubectl, open_namespace
 from tests.kit.containers.terminal import IMAGE_REPOSITORY, IMAGE_TAG, run, wait_until_empty
 from tests.kit.containers.website import fetch_page
 from tests.kit.helm import CHART
 from tests.kit.paths import ROOT
 from tests.kit.released_code import LAST_RELEASE
-from zarathustra.chain.contract_releases import NEWEST
-from zarathustra.core.project import market_of
-from zarathustra.core.types import SubmissionIndex
 from zarathustra.formats.versions import KNOWN_FORMATS
 
 RELEASE_0_2 = "c10bc50"  # its test network keeps its chain on anvil's disk
@@ -28,22 +24,12 @@ VALUES_0_2 = (
 )
 
 
-async def test_rolling_upgrade_from_the_previous_release_loses_no_vote_and_pays_on_both_markets(tmp_path: Path) -> None:
+async def test_rolling_upgrade_from_the_previous_release_loses_no_vote(tmp_path: Path) -> None:
     with open_namespace(tmp_path, "--upgraded") as release:
         build_image()
         deploy(f"--set=images.runtime.tag={PREVIOUS_TAG}", NO_CONTRIBUTOR, chart=build_release(LAST_RELEASE, tmp_path))
         await release.pay_during(upgrade_in_turn)
-        old, saved_by_a_user = await release.publish(), release.read_network()
-
-        deploy(f"--set=testnet.addMarket={NEWEST.name}", "--wait-for-jobs")
-
-        await release.pay(old, saved_by_a_user, lambda: None)
-        new = await release.pay_during(lambda: run("helm", "test", NAME, "--timeout=15m"))
-        assert (market_of(old), market_of(new)) == (0, 1)
-        async with open_account(release.read_network(), "test owner") as owner:
-            plain, sealed = [await owner.reader.market.fetch_offer(one, SubmissionIndex(1)) for one in (old, new)]
-        assert plain is None
-        assert sealed.key is not None
+        await release.pay_during(lambda: run("helm", "test", NAME, "--timeout=15m"))
 
 
 async def test_upgrade_with_reused_values_keeps_its_disks_and_announces_new_formats(tmp_path: Path) -> None:

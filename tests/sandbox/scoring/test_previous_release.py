@@ -57,14 +57,13 @@ def propose_and_vote(requests, folder):
 
 
 @pytest.mark.slow
-def test_previous_release_agrees_on_evaluator_10_and_abstains_on_evaluator_12(tmp_path):
+def test_previous_release_agrees_on_evaluators_with_packages(tmp_path):
     requests = [packed_request(packed_data({"lab.py": text}, Manifest(stubs=["torch"]))) for text in PACKED_SOURCES]
     requests.append(packed_request(packed_data({"lab.py": ""}), package_format=EVALUATOR_12))
     new, old, old_votes = propose_and_vote(requests, tmp_path)
 
     assert [one.scores.code for one in new] == [Code.VALID, *4 * [Code.EVALUATOR_FAILED], Code.VALID]
-    assert old_votes == [*5 * [Answer.APPROVE], Answer.ABSTAIN]
-    assert old[-1] is None
+    assert old_votes == list(map(lone_operator.vote, old, new, strict=True)) == [Answer.APPROVE] * len(requests)
 
 
 @pytest.mark.slow

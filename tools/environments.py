@@ -10,6 +10,11 @@ from tools.paths import ROOT
 
 # A version without a wheel for the chosen Python is skipped. Only these two packages have no wheel at all.
 WHEELS_ONLY: Final = ("--only-binary=:all:", "--no-binary=varint", "--no-binary=python-baseconv")
+ALL_EXTRAS: Final = ("devnet", "keyring", "solvers", "torch", "tracing")  # they include all others
+TEST_LIBRARIES: Final = (
+    *("pytest", "pytest-asyncio", "hypothesis", "jsonschema", "trustme"),
+    *("catboost", "onnxruntime", "openpyxl", "polars", "skl2onnx"),
+)
 
 
 def resolve_lowest(python: str, extras: Iterable[str]) -> list[str]:

@@ -10,15 +10,10 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Final
 
-from tools.environments import create_environment, resolve_lowest
+from tools.environments import ALL_EXTRAS, TEST_LIBRARIES, create_environment, resolve_lowest
 from tools.paths import ROOT
 
 FOLDER: Final = ROOT / ".cache" / "lowest"
-EXTRAS: Final = ("devnet", "keyring", "solvers", "torch", "tracing")  # they include all others
-TEST_LIBRARIES: Final = (
-    *("pytest", "pytest-asyncio", "hypothesis", "jsonschema", "trustme"),
-    *("catboost", "onnxruntime", "openpyxl", "polars", "skl2onnx"),
-)
 # The tests of the code that depends most on its libraries.
 TESTS: Final = (
     *(f"tests/unit/{name}" for name in ("cli", "converters", "datasets", "kinds", "sdk/accounts", "signing")),
@@ -27,7 +22,7 @@ TESTS: Final = (
 
 
 def main(arguments: Sequence[str]) -> int:
-    requirements = (*resolve_lowest(platform.python_version(), EXTRAS), *TEST_LIBRARIES, f"--editable={ROOT}")
+    requirements = (*resolve_lowest(platform.python_version(), ALL_EXTRAS), *TEST_LIBRARIES, f"--editable={ROOT}")
     python = create_environment(FOLDER, Path(sys.executable), requirements)
     return subprocess.call([python, "-m", "pytest", "-q", *(arguments or TESTS)], cwd=ROOT)
 

@@ -80,7 +80,8 @@ def load_model(model: Any) -> Any:
     except Invalid:
         raise
     except Exception as error:  # each library has its own errors
-        why = f"{PACKAGES[package]} cannot read this file, which may be damaged: {summarize(error)}"
+        why = f"{PACKAGES[package]} cannot read this file, which may be damaged or from a newer version: "
+        why += summarize(error)
         raise Invalid(Reason.BAD_HEADER, why) from error
 
 

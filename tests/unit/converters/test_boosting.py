@@ -7,7 +7,9 @@ import lightgbm
 import numpy as np
 import pandas as pd
 import pytest
+import xgboost
 from catboost import CatBoostClassifier, CatBoostRegressor
+from packaging.version import Version
 from xgboost import XGBClassifier, XGBRegressor
 
 from tests.kit.customers import CATEGORIES, TARGET, fit_blend, generate_customers
@@ -17,6 +19,10 @@ from zarathustra.converters import import_model
 from zarathustra.core.errors import Invalid
 from zarathustra.formats.nodes import Input
 from zarathustra.formats.preprocessing import RawColumn, RawPreprocessing, Target
+
+needs_xgboost_3_4 = pytest.mark.skipif(
+    Version(xgboost.__version__) < Version("3.4"), reason="XGBoost itself garbles these categories"
+)
 
 
 def rare(*values: Any) -> Any:
@@ -116,13 +122,35 @@ def test_booster_for_a_tiny_target_keeps_its_small_leaf_values() -> None:
     np.testing.assert_allclose(convert(booster, "price"), booster.predict(X), rtol=1e-5)
 
 
-def test_accented_xgboost_categories_are_mapped() -> None:
-    labels = ("Zürich", "Genève", "Bern", "Sion")
-    codes = np.arange(200) % len(labels)
-    frame = pd.DataFrame({"city": pd.Categorical(np.array(labels)[codes])})
-    model, project = build_xgboost("price").fit(frame, codes**2), build_project([Input("x", (1,), False)])
-    content = import_model(model, project, preprocessing=RawPreprocessing((RawColumn("city", labels),), Target("y")))
-    np.testing.assert_allclose(predict(content, project, codes)[:, 0], model.predict(frame), rtol=1e-5)
+@pytest.mark.parametrize("file_name", [None, "model.ubj", "model.json"])
+@pytest.mark.parametrize(
+    "categories, unseen",
+    [
+        (np.array(["Lyon", "Bern", "Sion", "Basel"]), ["Chur"]),
+        (np.array(["Zürich", "Genève", "Bern", "Sion"]), []),
+        pytest.param(np.array(["Zürich", "Genève", "東京", "Sion"]), ["Écija"], marks=needs_xgboost_3_4),
+        (np.array([7, -3, 100_000, 0]), ["5"]),
+        pytest.param(np.array([7, 300, 40_000, 0], np.uint16), ["5"], marks=needs_xgboost_3_4),
+    ],
+    ids=["ASCII", "accents", "other scripts", "int64", "uint16"],
+)
+def test_xgboost_categories_are_mapped_and_unseen_ones_count_as_missing(
+    categories: Any, unseen: list[str], file_name: str | None, tmp_path: Path
+) -> None:
+    codes = np.arange(200) % 5 - 1
+    frame = pd.DataFrame({"city": pd.Categorical.from_codes(codes, categories)})
+    model = source = build_xgboost("price").fit(frame, codes**3)
+    if file_name:
+        model.save_model(source := tmp_path / file_name)
+    raw = RawPreprocessing((RawColumn("city", (*map(str, categories), *unseen)),), Target("y"))
+    project = build_project([Input("x", (1,), False)])
+
+    content = import_model(source, project, preprocessing=raw)
+
+    missing, *known = model.predict(frame[:5])
+    assert len({missing, *known}) == 5
+    found = predict(content, project, np.array([*range(len(known) + len(unseen)), np.nan]))[:, 0]
+    np.testing.assert_allclose(found, [*known, *[missing] * len(unseen), missing], rtol=1e-5, atol=1e-6)
 
 
 def test_lightgbm_linear_trees_are_rejected_by_name() -> None:

@@ -129,24 +129,29 @@ def _encode_categories(frame: Frame, learner: Dump, columns: Columns) -> Frame:
     for index in [index for index, kind in enumerate(learner.get("feature_types", ())) if kind == "c"]:
         why = f"the model does not store the categories of {columns.describe(features[index])}"
         require(stored or not learner["feature_names"], f"{why}: fit it with XGBoost 3.1 or later")
-        if stored and stored["enc"] and len(stored["enc"][index]["values"]):
-            known = _read_categories(stored["enc"][index], features[index], columns)
+        if not stored or not stored["enc"]:
+            continue
+        if known := _read_categories(stored["enc"][index], features[index], columns):
             features[index] = encode_codes(columns.discretize(features[index], known, is_dtype=True), known)
     return replace(frame, features=tuple(features))
 
 
 def _read_categories(stored: Dump, feature: Feature, columns: Columns) -> Sequence[Any]:
+    """Return a feature's categories in the order of their codes. A feature that was fitted on codes has none."""
     if "offsets" not in stored:
         return list(np.array(stored["values"]).astype(INDEX_TYPES.get(stored["type"], "i8")))  # it insists on the dtype
-    content, labels = bytes(int(value) % 256 for value in stored["values"]), columns.get_labels(feature)
-    # XGBoost 3.2 counts characters where it means bytes, which garbles the names after one that is not ASCII.
+    # Before XGBoost 3.5, the names' bytes are signed, and are stored as "values".
+    content = np.array(stored["utf8_bytes" if "utf8_bytes" in stored else "values"]).astype(np.uint8).tobytes()
+    labels = columns.get_labels(feature)
+    # XGBoost 3.2 counts characters where it means bytes, which garbles the names from the first that is not ASCII.
     for order in (list(labels), sorted(labels)):
         offsets = list(accumulate(map(len, order), initial=0))
         if offsets == list(stored["offsets"]) and "".join(order).encode().startswith(content):
             return order
     known = [content[start:stop].decode(errors="replace") for start, stop in pairwise(stored["offsets"])]
+    is_intact = all(name.isascii() or name in labels for name in known)
     why = f"XGBoost has garbled the non-ASCII categories of {columns.describe(feature)}"
-    require(content.isascii() or set(known) <= set(labels), f"{why}: fit it on all of the project's categories")
+    require(is_intact, f"{why}: fit it on all of the project's categories")
     return known
 
 

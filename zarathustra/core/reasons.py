@@ -142,6 +142,12 @@ class Reason(Enum):
         "The project's evaluator failed with a version of NumPy or SciPy that this release was not tested with, so the "
         "operator gives no verdict. Install the versions in `locks/runtime.txt`, and restart the evaluator service.",
     )
+    BASE_UNAVAILABLE = _evaluation(
+        "base_unavailable",
+        "base model unavailable",
+        "The project's base model is missing or damaged on this machine, or its tokenizer gives other tokens here. That "
+        "is no verdict, and an operator abstains. Run `zarathustra base add` with the base's name.",
+    )
     NO_GPU = _evaluation(
         "no_gpu",
         "no GPU",

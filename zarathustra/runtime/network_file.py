@@ -9,6 +9,8 @@ IPFS node, which also stores what the user publishes. `ipfs_gateway_urls` are fu
 no listing. `upload_url` is the operators' upload service, which accepts winning models and released test sets.
 `tokens` gives the addresses of the ERC-20 tokens that users can name by symbol, as in "5000 USDC".
 `relayers` are the URLs of services through which entrants take part in competitions without paying gas or a bond.
+`bases` are the base models that every operator holds, as `PinnedBase.name` writes them. `max_tflop` is the most work
+that scoring one adapter on such a base may take.
 `private` marks a network with its own chain and play money, whose servers may have private addresses and no TLS.
 """
 
@@ -38,6 +40,7 @@ from zarathustra.core.ssrf import PRIVATE_NETWORKS, IpNetwork
 from zarathustra.core.types import ZERO_ADDRESS, Address
 from zarathustra.core.unknown_keys import find_intended_key, find_unknown_entries, restore_unknown_entries
 from zarathustra.formats.architecture import CPU, ENGINES, EXACT, FLOAT32
+from zarathustra.formats.pinned_base import is_pinned_name
 from zarathustra.formats.versions import STANDARD_FORMATS
 from zarathustra.store.endpoints import is_loopback
 
@@ -45,6 +48,7 @@ IPFS_NAMES: Final = ("ipfs_api_url", "ipfs_gateway_urls")  # without Gateways, a
 DEVELOPMENT_CHAINS: Final = frozenset({31_337, 1_337})  # the default ids of anvil and `geth --dev`
 DEFAULT_ENGINES: Final = (CPU,)  # for a file that lists none, as 0.1.0 wrote it
 PROCESSOR_ENGINES: Final = (FLOAT32, EXACT)  # every operator runs these, and a new network lists no others
+DEFAULT_MAX_TFLOP: Final = 48  # as for the engine `float32-large`
 _API_KEY: Final = re.compile(r"[\w-]{20,}")  # providers' keys have 21 to 64 characters
 _KEY_IN_HOST: Final = re.compile(r"[0-9a-f]{32}")
 
@@ -63,6 +67,13 @@ class Network:
     tokens: Mapping[str, Address] = field(default_factory=dict, hash=False)
     relayers: tuple[str, ...] = ()
     is_private: bool = False
+    bases: tuple[str, ...] = ()
+    max_tflop: int = DEFAULT_MAX_TFLOP
+
+    @property
+    def max_work(self) -> int:
+        """The budget for scoring one adapter on a base model, in floating-point operations."""
+        return self.max_tflop * 10**12
 
     @property
     def required_formats(self) -> tuple[str, ...]:
@@ -109,6 +120,8 @@ class NetworkFile:
     tokens: Mapping[str, Address] = field(default_factory=dict)
     relayers: tuple[str, ...] = ()
     is_private: bool = False
+    bases: tuple[str, ...] = ()
+    max_tflop: int = DEFAULT_MAX_TFLOP
 
     @property
     def network(self) -> Network:
@@ -123,6 +136,8 @@ class NetworkFile:
             tokens=self.tokens,
             relayers=self.relayers,
             is_private=self.is_private,
+            bases=self.bases,
+            max_tflop=self.max_tflop,
         )
 
 
@@ -132,7 +147,7 @@ def parse_network_file(text: str, folder: Path | None) -> NetworkFile:
     Raises ValueError if it is malformed, and Invalid if the deployment file that it refers to cannot be loaded.
     """
     document = parse_json(text)
-    optional = (*IPFS_NAMES, "engines", "formats", "upload_url", "tokens", "relayers", "private")
+    optional = (*IPFS_NAMES, "engines", "formats", "upload_url", "tokens", "relayers", "private", "bases", "max_tflop")
     validate_names("network file", document, ("rpc_urls", "deployment"), optional=optional)
     has_own, has_gateways = (name in document for name in IPFS_NAMES)
     file = NetworkFile(
@@ -146,6 +161,8 @@ def parse_network_file(text: str, folder: Path | None) -> NetworkFile:
         tokens=_parse_tokens(document.get("tokens", {})),
         relayers=_parse_urls("relayers", document["relayers"]) if document.get("relayers", []) != [] else (),
         is_private=document.get("private") is True,
+        bases=_parse_bases(document.get("bases", [])),
+        max_tflop=_parse_max_tflop(document.get("max_tflop", DEFAULT_MAX_TFLOP)),
     )
     if not has_own and not has_gateways and file.record.gateways is None:
         raise ValueError(f"network file lacks {' or '.join(IPFS_NAMES)}, and its deployment has no Gateways")
@@ -169,11 +186,13 @@ def _to_document(file: NetworkFile) -> dict[str, Any]:
     tokens = {symbol: format_address(address) for symbol, address in file.tokens.items()}
     optional = {"formats": list(file.formats), "upload_url": file.upload_url, "tokens": tokens}
     optional["relayers"] = list(file.relayers)
+    optional["bases"] = list(file.bases)
     return {
         "rpc_urls": list(file.rpc_urls),
         **{name: value for name, value in ipfs.items() if value},
         "engines": list(file.engines),
         **{name: value for name, value in optional.items() if value},
+        **({"max_tflop": file.max_tflop} if file.bases or file.max_tflop != DEFAULT_MAX_TFLOP else {}),
         **({"private": True} if file.is_private else {}),
         "deployment": to_document(file.record),
     }
@@ -207,6 +226,18 @@ def _parse_formats(value: Any) -> tuple[str, ...]:
     if not isinstance(value, list) or not all(isinstance(name, str) and name for name in value):
         raise ValueError('formats is not a list of names, such as ["evaluator/2"]')
     return tuple(value)
+
+
+def _parse_bases(value: Any) -> tuple[str, ...]:
+    if not isinstance(value, list) or not all(isinstance(name, str) and is_pinned_name(name) for name in value):
+        raise ValueError("bases is not a list of names with their commits, as `zarathustra base add` prints them")
+    return tuple(value)
+
+
+def _parse_max_tflop(value: Any) -> int:
+    if type(value) is not int or value < 1:
+        raise ValueError(f"max_tflop is not a positive whole number, such as {DEFAULT_MAX_TFLOP}")
+    return value
 
 
 def _parse_tokens(value: Any) -> dict[str, Address]:

@@ -197,7 +197,9 @@ def test_dates_are_exact_in_years_that_training_never_saw(code: Code) -> None:
 
 
 REFUSED: list[tuple[Code, str]] = [
-    (lambda x: x.price - x.price.mean(), r"`price_mean = rows.price.mean\(\)` once.*with `price_mean`"),
+    (lambda x: x.price - x.price.mean(), "`mean` looks at other rows.*as a constant"),
+    (lambda x: x.groupby("shop").price.transform("median"), "`groupby` looks at other rows.*model-formats"),
+    (lambda x: x.units.rolling(7).max(), "`rolling` looks at other rows.*neighbors are hidden"),
     (lambda x: x.price / np.std(x.price), "`std` looks at other rows"),
     (lambda x: x.price.rank(), "`rank` looks at other rows.*searchsorted"),
     (lambda x: pd.cut(x.price, 4), "edges of bins looks at other rows"),

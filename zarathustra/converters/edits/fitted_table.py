@@ -1,14 +1,11 @@
-"""Compares the table that a model was fitted on with the one that it will get, and writes the edits as a pipeline."""
+"""Compares the table that a model was fitted on with the one that it will get, and names the edited columns."""
 
-from collections.abc import Mapping
-from keyword import iskeyword
 from typing import Any, Final
 
 import numpy as np
 import pyarrow as pa
 
-from zarathustra.converters.edits.formulas import find_formula, find_mapping
-from zarathustra.converters.edits.matching import find_edited_columns, pair_rows
+from zarathustra.converters.edits.matching import find_edited_columns
 from zarathustra.converters.graph.builder import Array
 from zarathustra.converters.graph.precision import read_as_float32
 from zarathustra.converters.tabular.columns import Columns, format_first_values, parse_labels
@@ -20,7 +17,6 @@ from zarathustra.datasets.sources import load_cells
 from zarathustra.datasets.tables.arrow_types import convert_to_text, convert_typed
 
 TEXT_UNIT: Final = 2.0**130  # texts are numbered in multiples of this, which no float32 equals
-MAX_REWRITES: Final = 6
 WANTED: Final = "`fitted_on` must be the table that you passed to `fit`"
 
 
@@ -48,16 +44,10 @@ class FittedTable:
         inputs, pairs = dict(zip(features, received.values(), strict=True)), self._match(columns, by_name=by_name)
         given = np.column_stack(list(pairs.values()))
         own = np.column_stack([self._choose_form(columns, one, cells, inputs[one]) for one, cells in pairs.items()])
-        positions = self._index % len(own)
-        if not (edited := find_edited_columns(given, own, positions)):
+        if not (edited := find_edited_columns(given, own, self._index % len(own))):
             return ""
-        others = [at for at in range(len(pairs)) if at not in edited]
-        pairings, rewrites = [(np.arange(len(given)), positions), pair_rows(given, own, others)], {}
-        for at, feature in ((at, list(pairs)[at]) for at in edited):
-            name, raw = columns.described[feature.index].label, self._read_raw(columns, feature)
-            found = (self._rewrite(name, raw[ours], given[theirs, at]) for theirs, ours in pairings)
-            rewrites[name] = next(filter(None, found), "...")
-        return _explain(rewrites, has_names=bool(columns.names))
+        compared = list(pairs)
+        return _explain([columns.described[compared[at].index].label for at in edited], has_names=bool(columns.names))
 
     def _match(self, columns: Columns, *, by_name: bool) -> dict[Feature, Array]:
         """Return this table's column for each of the model's inputs that it has."""
@@ -78,18 +68,6 @@ class FittedTable:
         forms = received, _look_up(named, columns.rows[:, feature.index])
         return max(forms, key=lambda form: np.isin(np.nan_to_num(given), np.nan_to_num(form)).sum())
 
-    def _rewrite(self, name: str, before: Array, after: Array) -> str | None:
-        if not _is_text(before) and not _is_text(after) and (formula := find_formula(f"x[{name!r}]", before, after)):
-            return formula
-        mapping = find_mapping(before, after, self._write_cell, are_texts=_is_text(after))
-        conversion = ".astype('category')" if _is_text(after) else ""
-        return mapping and f"x[{name!r}].astype(object).map({mapping}){conversion}"
-
-    def _write_cell(self, cell: float) -> str:
-        if TEXT_UNIT <= cell < np.inf:
-            return repr(list(self._texts)[int(cell / TEXT_UNIT) - 1])
-        return "np.nan" if np.isnan(cell) else f"{cell:.7g}"
-
     def _read(self, source: Any) -> dict[str, Array]:
         if hasattr(type(source), "detach"):  # a torch tensor
             source = source.detach().cpu().numpy()
@@ -97,10 +75,6 @@ class FittedTable:
             source = {f"#{at}": values for at, values in enumerate(source.T)}
         cells = load_cells(source, ()).cells
         return {name: self._encode(cells[name]) for name in cells.column_names}
-
-    def _read_raw(self, columns: Columns, feature: Feature) -> Array:
-        x, labels = columns.rows[:, feature.index], columns.described[feature.index].categories
-        return _look_up(np.array([*map(self._number_text, labels)]), x) if labels else x.astype(np.float64)
 
     def _encode(self, column: pa.ChunkedArray) -> Array:
         """Return a column as numbers that are equal whatever its dtype, as for 1, 1.0, "1" and True."""
@@ -126,16 +100,12 @@ def _is_text(cells: Array) -> bool:
     return bool((np.isfinite(cells) & (cells >= TEXT_UNIT)).any())
 
 
-def _explain(rewrites: Mapping[str, str], *, has_names: bool) -> str:
-    arguments = [
-        f"{name}={code}" if name.isidentifier() and not iskeyword(name) else f"**{{{name!r}: {code}}}"
-        for name, code in list(rewrites.items())[:MAX_REWRITES]
+def _explain(edited: list[str], *, has_names: bool) -> str:
+    sentences = [
+        f"the model was fitted on other values in {format_first_values(edited)} than it will get",
+        "Move the edits into a pipeline, as in `make_pipeline(FunctionTransformer(edit), model)`, and fit it on the "
+        "unedited table",
     ]
-    problem = f"the model was fitted on other values in {format_first_values(rewrites)} than it will get"
-    pipeline = f"`make_pipeline(FunctionTransformer(lambda x: x.assign({', '.join(arguments)})), model)`"
-    notes = []
-    if len(rewrites) > MAX_REWRITES or "..." in rewrites.values():
-        notes.append("Add your own code for the remaining edits")
     if not has_names:
-        notes.append("This model gets the columns in the project's order. A network can edit them in `forward`")
-    return ". ".join([problem, f"Move the edits into a pipeline, and fit it on the unedited table: {pipeline}", *notes])
+        sentences.append("This model gets the columns in the project's order. A network can edit them in `forward`")
+    return ". ".join(sentences)

@@ -91,13 +91,6 @@ def _list_unmatched(given: Array, own: Array, order: Iterable[int]) -> list[int]
     return sorted(unmatched)
 
 
-def pair_rows(given: Array, own: Array, columns: list[int]) -> tuple[Array, Array]:
-    """Return the positions, in each table, of the rows that these columns identify."""
-    keys, firsts, counts = np.unique(_hash_rows(_to_bits(own), columns), return_index=True, return_counts=True)
-    _, rows, found = np.intersect1d(_hash_rows(_to_bits(given), columns), keys[counts == 1], return_indices=True)
-    return rows, firsts[counts == 1][found]
-
-
 def _is_sample(keys: Array, own_keys: Array) -> bool:
     """Return whether no row occurs more often than in the project. With few values, any combination occurs there."""
     distinct, counts = np.unique(keys, return_counts=True)

@@ -5,7 +5,6 @@ each pandas or numpy call that the code makes adds ops to the graph.
 
     trace         calls the code on the features of a pipeline, which `frames` turns into symbols and back
     comparison    checks the traced columns against the real ones; `new_texts` tries unseen categories
-    rewrites      suggests code in place of an expression that reads other rows, which `source` finds
     api/          one small registered function for each supported method and function
     interception  routes `pd.cut`, `int` and other calls that would reject a proxy to those functions
     proxy         the object that the code sees, which looks those functions up

@@ -27,9 +27,11 @@ LIBRARIES: Final = sys.stdlib_module_names | {
     "zarathustra",
 }
 
-# `rewrites` replaces this general advice with code, where it can.
 ONCE: Final = "once on the training rows, outside the function or in `fit`"
-STATISTICS: Final = f"Compute a table of the statistic {ONCE}, and look each row up in it with `map` or `merge`"
+STATISTICS: Final = (
+    f"Compute a table of the statistic {ONCE}, and look each row up in it with `map` or `merge`. "
+    "docs/guides/model-formats.md#code-that-reads-other-rows has an example"
+)
 CONSTANT: Final = f"Compute it {ONCE}, and use the result as a constant"
 HISTORY: Final = f"A test row's neighbors are hidden too. Compute averages by group or date {ONCE}, and look those up"
 BINS: Final = f"Get the edges with `retbins=True` {ONCE}, and pass them to `pd.cut`"
@@ -63,16 +65,8 @@ def refuse(problem: str, advice: str = SUPPORTED) -> Invalid:
     return Invalid(Reason.UNKNOWN_OP, f"{problem}. {link_pages(advice)}")
 
 
-class ReadsOtherRows(Invalid):
-    """The user's code needs more than one row. `problem` is the message without its advice."""
-
-    def __init__(self, problem: str, advice: str) -> None:
-        super().__init__(Reason.UNKNOWN_OP, f"{problem}. {advice}")
-        self.problem = problem
-
-
 def refuse_other_rows(what: str, advice: str) -> Invalid:
-    return ReadsOtherRows(f"{what} looks at other rows, but a model gets one row at a time", advice)
+    return refuse(f"{what} looks at other rows, but a model gets one row at a time", advice)
 
 
 def refuse_call(name: str) -> Invalid:

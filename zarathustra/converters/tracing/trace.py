@@ -10,16 +10,10 @@ from zarathustra.converters.tabular.features import CLIP, FILL, WIDEN, Frame
 from zarathustra.converters.tracing import api  # noqa: F401  (registers the handlers)
 from zarathustra.converters.tracing.blocks import Block, to_block
 from zarathustra.converters.tracing.comparison import Comparison
-from zarathustra.converters.tracing.errors import (
-    ReadsOtherRows,
-    describe_function,
-    locate_error,
-    refuse,
-)
+from zarathustra.converters.tracing.errors import describe_function, locate_error
 from zarathustra.converters.tracing.frames import Form, is_fractional_days, is_text, to_feature, to_symbol
 from zarathustra.converters.tracing.interception import call_traced, intercept_libraries
 from zarathustra.converters.tracing.new_texts import MAX_NEW_SHARE, find_losses_on_new_texts
-from zarathustra.converters.tracing.rewrites import suggest_rewrite
 from zarathustra.converters.tracing.symbols import (
     TRACE,
     Estimators,
@@ -60,7 +54,9 @@ def _trace_in_form(function: Callable[[Any], Any], frame: Frame, form: Form) -> 
     symbols = tuple(to_symbol(feature, form) for feature in features)
     given = Block(symbols, tuple(names or range(len(symbols))), is_flat=frame.is_flat, is_array=not names)
     trace.lines |= dict.fromkeys(symbols, describe_function(function))
-    result, is_sparse = _call(function, given), False
+    with intercept_libraries():
+        result = to_block(call_traced(function, given))
+    is_sparse = False
     if len(columns.rows):
         real = _check((lambda rows: function(_to_sparse(rows))) if frame.is_sparse else function, given, result)
         result, is_sparse = (
@@ -79,16 +75,6 @@ def _trace_in_form(function: Callable[[Any], Any], frame: Frame, form: Form) -> 
     columns.needs_categoricals += trace.needs_categoricals
     columns.uncovered += trace.uncovered
     return found.uncast().widen().rename(None) if result.is_array else found.rename([one or 0 for one in result.names])
-
-
-def _call(function: Callable[[Any], Any], given: Block) -> Block:
-    try:
-        with intercept_libraries():
-            return to_block(call_traced(function, given))
-    except ReadsOtherRows as error:
-        if advice := suggest_rewrite(error, given):
-            raise refuse(error.problem, advice).with_traceback(error.__traceback__) from None
-        raise
 
 
 def _list_rounded(result: Block) -> list[Number]:

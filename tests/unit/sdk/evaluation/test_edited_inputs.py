@@ -1,6 +1,5 @@
 """Tests that a model whose columns were edited before `fit` does not enter silently, and that honest ones do."""
 
-import re
 from pathlib import Path
 from typing import Any
 
@@ -56,15 +55,13 @@ def encode(x: Any) -> Any:
     ],
     ids=" and ".join,
 )
-def test_edited_table_is_refused_with_a_pipeline_that_does_the_same(folder: Path, edits: dict[str, Any]) -> None:
+def test_edited_table_is_refused_until_a_pipeline_makes_the_edits(folder: Path, edits: dict[str, Any]) -> None:
     rows, y = read(folder)
     model = build_trees().fit(edited := rows.assign(**edits), y)
     for table in (edited, edited.reset_index(drop=True)):
-        with pytest.raises(Invalid, match=f"other values in {', '.join(map(repr, edits))} than") as refusal:
+        with pytest.raises(Invalid, match=f"other values in {', '.join(map(repr, edits))} than"):
             OpenFolder(folder).save(model, fitted_on=table)
-        names = {"make_pipeline": make_pipeline, "FunctionTransformer": FunctionTransformer, "np": np}
-        pipeline = eval(re.findall("`(.*?)`", str(refusal.value))[0], names | {"model": build_trees()})  # noqa: S307
-        np.testing.assert_allclose(pipeline.fit(rows, y).predict(rows), model.predict(edited), atol=1e-4)
+    pipeline = make_pipeline(FunctionTransformer(lambda x: x.assign(**edits)), build_trees()).fit(rows, y)
     OpenFolder(folder).save(pipeline, fitted_on=rows)
 
 

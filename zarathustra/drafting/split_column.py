@@ -21,8 +21,8 @@ from zarathustra.datasets.tables.arrow_types import convert_to_text, convert_typ
 from zarathustra.datasets.tables.decimal_marks import infer_decimal_mark
 from zarathustra.datasets.tables.table import Request, Table, fold_name, refuse
 from zarathustra.datasets.tables.writing import encode_table
-from zarathustra.drafting.equal_rows import combine_hashes, number_equal_rows
 from zarathustra.drafting.options import ID, Options
+from zarathustra.drafting.row_identity import combine_hashes, number_equal_rows
 from zarathustra.formats.preprocessing import Array, is_present
 
 SPLIT_COLUMN: Final = "zarathustra_split"
@@ -30,6 +30,7 @@ ID_COLUMN: Final = "zarathustra_id"  # the ids that were generated for files of 
 FILE_COLUMN: Final = "file"  # in the split table of a folder
 SUBSETS: Final = ("train", "test", "leaderboard")
 TRAIN, TEST, LEADERBOARD = range(len(SUBSETS))
+MAX_CHANGE: Final = 0.1  # of the rows, and of each side's size; more is another table, or another `holdout`
 
 
 def find_split_column(columns: Mapping[str, Any], options: Options) -> str | None:
@@ -190,3 +191,19 @@ def _prepare_for_csv(name: str, column: pa.ChunkedArray, options: Options) -> pa
 def _is_named(column: str, name: str) -> bool:
     """Return whether a column has this name, or is a field of a nested column that had it."""
     return fold_name(column) == fold_name(name) or column.startswith(f"{name}.")
+
+
+def carry_over_subsets(rows: Array, earlier_rows: Array, earlier_subsets: Array, wanted: Split) -> Array | None:
+    """Return each row's earlier side. A new or changed row is for training, because it may have been public.
+
+    The rows are hashes from `identify_rows`. Returns None if many rows differ, or if the sides would not have about the
+    sizes of the `wanted` split.
+    """
+    _, own, earlier = np.intersect1d(rows, earlier_rows, return_indices=True)
+    if len(own) < (1 - MAX_CHANGE) * max(len(rows), len(earlier_rows)):
+        return None
+    subsets = np.full(len(rows), TRAIN)
+    subsets[own] = earlier_subsets[earlier]
+    sizes = {TEST: len(wanted.hidden), LEADERBOARD: len(wanted.leaderboard)}
+    fits = all(abs(np.count_nonzero(subsets == side) - size) <= MAX_CHANGE * size for side, size in sizes.items())
+    return subsets if fits else None

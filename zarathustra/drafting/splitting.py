@@ -6,7 +6,7 @@ import numpy as np
 
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
-from zarathustra.datasets.features import Rows
+from zarathustra.datasets.features import Rows, format_count
 from zarathustra.datasets.splits import (
     MIN_TRAINING_ROWS,
     Split,
@@ -16,12 +16,12 @@ from zarathustra.datasets.splits import (
     split_by_group,
     split_by_time,
 )
-from zarathustra.datasets.tables.columns import encode_texts
 from zarathustra.datasets.tables.table import find_column
-from zarathustra.drafting.equal_rows import number_equal_rows
+from zarathustra.drafting.findings import refuse_unless_class
 from zarathustra.drafting.labels import select_known_rows
 from zarathustra.drafting.options import Options
-from zarathustra.formats.preprocessing import Array, Columns, fold_text, is_present
+from zarathustra.drafting.row_identity import find_copies, number_equal_rows, number_group_names
+from zarathustra.formats.preprocessing import Array, Columns, is_present
 
 
 def find_keys(columns: Columns, target: str, options: Options) -> Array | None:
@@ -37,14 +37,6 @@ def find_keys(columns: Columns, target: str, options: Options) -> Array | None:
     if options.time:
         raise Invalid(Reason.BAD_DATA, f"`time_column` (--time) needs dates or numbers, but {name!r} holds text")
     return number_group_names(values)
-
-
-def number_group_names(values: Array) -> Array:
-    """Return a number for each text, with NaN for missing ones. Case and spacing do not matter."""
-    codes, names = encode_texts(values)
-    firsts: dict[str, int] = {}  # P7 and p7 are one patient, who must not be in both sets
-    merged = [firsts.setdefault(fold_text(one), code) for code, one in enumerate(names)]
-    return np.asarray(np.array([*merged, np.nan])[codes])
 
 
 def split_rows(  # noqa: PLR0913  (the facts of the rows, and the limits of the split)
@@ -105,3 +97,29 @@ def describe_split(options: Options) -> str:
     if options.group:
         return f"whole groups by {options.group}"
     return "new rows, in random order" if options.holdout == 1 else "a random sample of the rows"
+
+
+def leave_out_copies(split: Split, inputs: Array, labels: Array, options: Options) -> tuple[Split, list[str]]:
+    """Remove the hidden rows and leaderboard rows that are copies of rows on another side, and return any warnings.
+
+    A random split has none. A split by group, by time or by a column cannot move them. `inputs` and `labels` have a
+    hash for each row. Raises Invalid(BAD_DATA) if too few hidden rows would remain for a prize.
+    """
+
+    def select_new(rows: Rows, known: Rows) -> Rows:
+        return np.asarray(rows[~find_copies(inputs[rows], labels[rows], inputs[known], labels[known])])
+
+    board = select_new(split.leaderboard, split.public)
+    hidden = select_new(split.hidden, np.append(split.public, split.leaderboard))
+    copies = len(split.hidden) - len(hidden)
+    if copies and len(hidden) < options.min_hidden_rows:
+        finding = (
+            f"{copies / len(split.hidden):.0%} of the rows to hide are copies of public rows, so memorizing earns a "
+            f"gain. A test set needs {options.min_hidden_rows} new rows, but has {len(hidden)}: add some, or hide more."
+        )
+        return split, refuse_unless_class([finding], options)
+    if not (count := copies + len(split.leaderboard) - len(board)):
+        return split, []
+    board = board[-len(hidden) :] if len(board) >= options.minimums.leaderboard_rows else board[:0]
+    notes = {**split.notes, "duplicates": f"{format_count(count)} not scored, as copies of rows on another side"}
+    return replace(split, hidden=hidden, leaderboard=board, notes=notes), []

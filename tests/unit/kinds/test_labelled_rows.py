@@ -10,8 +10,8 @@ from safetensors.numpy import load
 from tests.kit.media import build_reviews
 from tests.kit.prediction_files import DEADLINE
 from zarathustra.authoring.competitions.creation import build_competition
-from zarathustra.drafting.known_rows import measure_known_share
 from zarathustra.drafting.options import Options
+from zarathustra.drafting.row_identity import measure_known_share
 from zarathustra.kinds.labelled_rows import decode_rows, decode_training_rows, list_labels, name_target
 
 pytest_plugins = ["tests.kit.short_boosting"]

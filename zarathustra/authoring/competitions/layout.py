@@ -22,14 +22,6 @@ from zarathustra.datasets.tables.table import find_column, fold_name
 from zarathustra.datasets.tokens import read_tokenizer
 from zarathustra.drafting.baselines.networks import OUTPUT, describe_network
 from zarathustra.drafting.baselines.problem import LARGE_TABLE, Folds, sample_rows
-from zarathustra.drafting.earlier_split import carry_over_subsets, identify_rows
-from zarathustra.drafting.equal_rows import (
-    derive_seed,
-    hash_column,
-    hash_inputs,
-    leave_out_copies,
-    number_equal_rows,
-)
 from zarathustra.drafting.labels import (
     Encoded,
     attach_labels,
@@ -41,8 +33,9 @@ from zarathustra.drafting.labels import (
 from zarathustra.drafting.metric_choice import choose_scoring
 from zarathustra.drafting.options import Options
 from zarathustra.drafting.parts import count_scorable_rows, describe_scoring, measure_target_scale
-from zarathustra.drafting.split_column import TRAIN, keep_split, order_by_key, require_own_split
-from zarathustra.drafting.splitting import require_training_rows, split_rows
+from zarathustra.drafting.row_identity import derive_seed, hash_column, hash_inputs, identify_rows, number_equal_rows
+from zarathustra.drafting.split_column import TRAIN, carry_over_subsets, keep_split, order_by_key, require_own_split
+from zarathustra.drafting.splitting import leave_out_copies, require_training_rows, split_rows
 from zarathustra.drafting.tensors import INPUT, TARGET, WEIGHT
 from zarathustra.formats.architecture import Input
 from zarathustra.formats.evaluators.holdout import MAX_ROWS

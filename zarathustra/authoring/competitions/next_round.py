@@ -33,7 +33,6 @@ from zarathustra.datasets.sources import Kind, Table, is_image_folder, load_cell
 from zarathustra.datasets.splits import Split
 from zarathustra.datasets.tokens import load_tokens
 from zarathustra.drafting.baselines.validation import PseudoValues, Validation
-from zarathustra.drafting.equal_rows import derive_seed, hash_column, leave_out_copies
 from zarathustra.drafting.labels import (
     Encoded,
     leave_out_absent_classes,
@@ -44,8 +43,9 @@ from zarathustra.drafting.labels import (
 from zarathustra.drafting.memory import explaining_memory_errors
 from zarathustra.drafting.options import Options
 from zarathustra.drafting.parts import Parts, count_scorable_rows
+from zarathustra.drafting.row_identity import derive_seed, hash_column
 from zarathustra.drafting.split_column import SPLIT_COLUMN, keep_split, take_split_column
-from zarathustra.drafting.splitting import find_keys, split_rows
+from zarathustra.drafting.splitting import find_keys, leave_out_copies, split_rows
 from zarathustra.drafting.tensors import GROUP, INPUT, TARGET, WEIGHT
 from zarathustra.formats.evaluators.holdout import BLOCKS
 from zarathustra.formats.evaluators.token_stream import TOKENIZER

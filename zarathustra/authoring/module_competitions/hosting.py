@@ -13,6 +13,7 @@ import numpy as np
 from zarathustra.authoring.module_competitions.job import Job
 from zarathustra.authoring.module_competitions.row_files import locate_workspace
 from zarathustra.authoring.module_competitions.rows import MAX_PART_ROWS, Rows, Unread, read_hosted_rows
+from zarathustra.authoring.module_competitions.splitting import select_test_rows
 from zarathustra.converters.modules.state import copy_for_evaluation
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
@@ -142,7 +143,7 @@ async def write_hosted_rows(folder: Path, job: Job, rows: Rows, unread: Unread) 
     hosted = writer.finish(list(rows.repeats.inputs)) if writer.files else None
     notes = {**rows.notes, **_describe_files(folder, job, total, hosted)}
     paths = [writer.staged / file.name for file in writer.files]
-    return replace(checker.rows, chosen=rows.repeats.select(job.options), notes=notes, hosted=paths), hosted
+    return replace(checker.rows, chosen=select_test_rows(rows.repeats, job.options), notes=notes, hosted=paths), hosted
 
 
 def _add_part(part: ArraySet, job: Job, checker: _ValueChecker, writer: _FileWriter) -> None:

@@ -7,7 +7,6 @@ from typing import Final
 
 from zarathustra.authoring.competitions.finished_round import FinishedRound, fetch_finished_round
 from zarathustra.authoring.module_competitions.options import ModuleOptions
-from zarathustra.authoring.module_competitions.repeats import RepeatFinder
 from zarathustra.authoring.module_competitions.row_files import RowFiles
 from zarathustra.converters.modules import load_weights
 from zarathustra.converters.modules.loading import list_differences, require_same_function
@@ -17,6 +16,7 @@ from zarathustra.core.reasons import Reason
 from zarathustra.core.types import ProjectId
 from zarathustra.datasets.arrays import Arrays, hash_rows
 from zarathustra.drafting.options import Options
+from zarathustra.drafting.row_identity import RepeatFinder
 from zarathustra.files.arrays import map_array_file
 from zarathustra.files.user_files import write_file
 from zarathustra.formats.hosted_rows import ROW_HASH_BYTES

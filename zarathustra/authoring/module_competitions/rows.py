@@ -11,10 +11,10 @@ from zarathustra.authoring.module_competitions.leaks import find_ignored_inputs
 from zarathustra.authoring.module_competitions.metric_keys import choose_gap_values
 from zarathustra.authoring.module_competitions.options import ModuleOptions
 from zarathustra.authoring.module_competitions.pipeline import Pipeline
-from zarathustra.authoring.module_competitions.repeats import RepeatFinder, Selection
 from zarathustra.authoring.module_competitions.rounds import History, compare_earlier_rounds
 from zarathustra.authoring.module_competitions.sizes import choose_limit
 from zarathustra.authoring.module_competitions.sources import get_dataset
+from zarathustra.authoring.module_competitions.splitting import Selection, select_test_rows
 from zarathustra.authoring.module_competitions.targets import decode_one_hot, mark_labelled_rows, select_labelled_rows
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
@@ -37,6 +37,7 @@ from zarathustra.datasets.arrays import (
 )
 from zarathustra.drafting.labels import is_one_hot
 from zarathustra.drafting.options import Options
+from zarathustra.drafting.row_identity import RepeatFinder
 from zarathustra.formats.evaluators.holdout import BLOCKS
 from zarathustra.formats.preprocessing import Array
 
@@ -160,7 +161,7 @@ def prepare_rows(
     if history is not None:
         released, unchecked = compare_earlier_rounds(history, test.arrays, repeats, force=module_options.force)
         warnings += unchecked
-    chosen, validation_rows = repeats.select(options), count_rows(public) - count
+    chosen, validation_rows = select_test_rows(repeats, options), count_rows(public) - count
     return Rows(public, validation_rows, test.arrays, chosen, repeats, released, notes, warnings, unread)
 
 

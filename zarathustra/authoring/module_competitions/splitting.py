@@ -1,7 +1,7 @@
 """Chooses the owner's test rows that count, checks their groups and their order, and sizes the leaderboard."""
 
-from collections import Counter
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
+from dataclasses import dataclass
 from hashlib import sha256
 from typing import Final
 
@@ -11,36 +11,58 @@ from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.datasets.minimums import Minimums
 from zarathustra.datasets.splits import count_max_group_rows, count_max_leaderboard_rows, suggest_class
-from zarathustra.drafting.splitting import number_group_names
+from zarathustra.drafting.findings import refuse_unless_class
+from zarathustra.drafting.options import Options
+from zarathustra.drafting.row_identity import RepeatFinder, number_shared_groups
 from zarathustra.formats.preprocessing import Array
 
 LEADERBOARD_SHARE: Final = 0.25
 MIN_RUN_ROWS: Final = 4  # on average; labels that hardly repeat form one run each in any order
 
 
-def choose_test_rows(
-    digests: Sequence[bytes], groups: Array | None, public: Mapping[bytes, str], minimums: Minimums
-) -> tuple[Array, str]:
+@dataclass(frozen=True)
+class Selection:
+    """The `positions` of the usable test rows in the owner's data, in a secret random order, and their groups."""
+
+    positions: Array
+    groups: Array | None
+    warnings: Sequence[str]
+
+
+def select_test_rows(repeats: RepeatFinder, options: Options) -> Selection:
+    """Choose the test rows that are new so far. Raises Invalid(BAD_DATA) if too few are, or if a group is not."""
+    shared, groups = None, None
+    if repeats.test.groups is not None:
+        shared, groups = number_shared_groups(repeats.shared_groups, repeats.test.groups)
+    positions, removed = _shuffle_new_rows(repeats, groups, options.minimums)
+    groups = None if groups is None else groups[positions]
+
+    warnings, total = [], len(repeats.digests)
+    if count := repeats.count_repeated_validation_rows():
+        warnings.append(f"{count:,} validation rows repeat training rows, so they reward memorizing.")
+    if removed:
+        count = total - len(positions)
+        warnings.append(f"{count:,} of the {total:,} test rows are left out as duplicates: {removed}.")
+    if options.group:
+        warnings += refuse_unless_class(check_groups(shared, groups, options.group, options.minimums), options)
+    return Selection(positions, groups, warnings)
+
+
+def _shuffle_new_rows(repeats: RepeatFinder, groups: Array | None, minimums: Minimums) -> tuple[Array, str]:
     """Return the usable test rows in a secret random order, and a description of the others.
 
-    A row is unusable if its digest is that of a `public` row, which could be memorized, or of another test row, which
-    would count twice in a proof. The rows of a group stay together. Raises Invalid if too few are left.
+    A row is unusable if it repeats a public row, which could be memorized, or another test row, which would count
+    twice in a proof. The rows of a group stay together. Raises Invalid if too few are left.
     """
-    seen, kept, repeats = dict(public), [], Counter[str]()
-    for row, digest in enumerate(digests):
-        if digest in seen:
-            repeats[seen[digest]] += 1
-        else:
-            seen[digest] = "other test rows"
-            kept.append(row)
-    removed = ", ".join(f"{count:,} repeat {origin}" for origin, count in repeats.items())
+    kept, repeated = repeats.find_new_rows()
+    removed = ", ".join(f"{count:,} repeat {origin}" for origin, count in repeated.items())
     if len(kept) < minimums.hidden_rows:
         why = f"the test set needs at least {minimums.hidden_rows} new rows, but has {len(kept):,}"
         why += f" ({removed})" if removed else ""
         raise Invalid(Reason.BAD_DATA, f"{why}: add rows{suggest_class(len(kept), minimums.hidden_rows)}")
 
     # Entrants cannot compute this seed, and a repeated run writes the same test set.
-    random = np.random.default_rng(int.from_bytes(sha256(b"".join(digests)).digest()))
+    random = np.random.default_rng(int.from_bytes(sha256(b"".join(repeats.digests)).digest()))
     rows = random.permutation(kept)
     if groups is not None:
         names, numbers = np.unique(groups[rows], return_inverse=True)
@@ -80,13 +102,6 @@ def has_enough_groups(groups: Array, minimums: Minimums) -> bool:
     _, sizes = np.unique(groups, return_counts=True)
     largest = count_max_group_rows(len(groups), minimums.hidden_groups)
     return bool(len(sizes) >= minimums.hidden_groups and sizes.max() <= largest)
-
-
-def number_groups(training: Array, test: Array) -> tuple[Array, Array]:
-    """Replace the groups' names with numbers that both parts share."""
-    numbers = number_group_names(np.append(test, training).astype(object))
-    in_test, in_training = np.split(numbers, [len(test)])
-    return in_training, in_test
 
 
 def check_groups(training: Array | None, groups: Array | None, name: str, minimums: Minimums) -> list[str]:

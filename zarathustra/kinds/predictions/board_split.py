@@ -13,8 +13,8 @@ from zarathustra.datasets.minimums import PRIZE_MINIMUMS, Minimums
 from zarathustra.datasets.splits import LEADERBOARD_SHARE
 from zarathustra.datasets.tables.columns import encode_texts
 from zarathustra.datasets.tables.table import RawTable, refuse
-from zarathustra.drafting.equal_rows import number_equal_rows
 from zarathustra.drafting.options import Options
+from zarathustra.drafting.row_identity import number_equal_rows
 from zarathustra.formats.preprocessing import Array, is_present
 from zarathustra.kinds.predictions.ids import mark_first_matches, parse_column
 from zarathustra.kinds.predictions.leaks import explain_by_group

@@ -16,7 +16,7 @@ from zarathustra.datasets.sources import HEAD_BYTES, MAX_TABLE_BYTES, load_cells
 from zarathustra.datasets.tables.csv_file import split_head
 from zarathustra.datasets.tables.layout import count_matching_columns
 from zarathustra.datasets.tables.table import INDEX_COLUMNS, RawTable, Request, find_column, fold_name, sample_row_mask
-from zarathustra.drafting.equal_rows import hash_inputs
+from zarathustra.drafting.row_identity import hash_inputs
 from zarathustra.formats.preprocessing import Array
 from zarathustra.kinds.predictions.ids import has_columns, join_columns, mark_first_matches, parse_inputs, read_texts
 from zarathustra.kinds.predictions.solution import Solution

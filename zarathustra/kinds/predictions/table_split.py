@@ -18,8 +18,8 @@ from zarathustra.datasets.tables.columns import parse_columns
 from zarathustra.datasets.tables.decimal_marks import use_decimal_points
 from zarathustra.datasets.tables.table import Kind, RawTable, Request, find_column, fold_name, refuse, sample_row_mask
 from zarathustra.datasets.tables.writing import encode_table
-from zarathustra.drafting.equal_rows import hash_column, leave_out_copies
 from zarathustra.drafting.options import ID, Options
+from zarathustra.drafting.row_identity import hash_column
 from zarathustra.drafting.split_column import (
     ID_COLUMN,
     find_split_column,
@@ -27,7 +27,13 @@ from zarathustra.drafting.split_column import (
     require_own_split,
     take_split_column,
 )
-from zarathustra.drafting.splitting import describe_split, find_keys, require_training_rows, split_rows
+from zarathustra.drafting.splitting import (
+    describe_split,
+    find_keys,
+    leave_out_copies,
+    require_training_rows,
+    split_rows,
+)
 from zarathustra.formats.metrics import get_metric
 from zarathustra.formats.preprocessing import Array, is_present
 from zarathustra.kinds.predictions.generated_ids import complete_ids, read_saved_ids

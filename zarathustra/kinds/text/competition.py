@@ -12,10 +12,10 @@ from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.datasets.splits import count_hidden_rows
 from zarathustra.datasets.tokens import load_tokens
-from zarathustra.drafting.equal_rows import combine_hashes
 from zarathustra.drafting.findings import refuse_unless_class
 from zarathustra.drafting.options import Options
 from zarathustra.drafting.parts import Parts, count_scorable_rows, describe_scoring
+from zarathustra.drafting.row_identity import combine_hashes
 from zarathustra.exact.functions import LOG_2_E
 from zarathustra.formats.evaluators.holdout import MIN_ROWS
 from zarathustra.formats.preprocessing import Array, TextPreprocessing

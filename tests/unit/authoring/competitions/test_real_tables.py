@@ -9,8 +9,7 @@ import pytest
 
 import zarathustra
 from zarathustra.datasets.sources import load_cells
-from zarathustra.drafting.equal_rows import COMMON
-from zarathustra.drafting.known_rows import measure_known_share
+from zarathustra.drafting.row_identity import COMMON, measure_known_share
 from zarathustra.drafting.split_column import SPLIT_COLUMN
 from zarathustra.kinds.predictions.description import PROMISE
 from zarathustra.kinds.predictions.ids import parse_inputs

@@ -15,7 +15,7 @@ from zarathustra.core.limits import MAX_TEST_SET_BYTES
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Address, ProjectId
 from zarathustra.datasets.class_folders import SPLIT_FILE
-from zarathustra.drafting.known_rows import MIN_SHARE, measure_known_share
+from zarathustra.drafting.row_identity import MIN_SHARE, measure_known_share
 from zarathustra.files.arrays import decode_arrays
 from zarathustra.files.reading import read_file
 from zarathustra.formats.limits import MAX_PARAMETERS_BYTES

@@ -20,6 +20,7 @@ from tools.pages.formats import build_formats
 from tools.pages.metrics import build_metrics
 from tools.pages.ops import build_ops
 from tools.pages.reasons import build_reasons
+from tools.pages.rules import build_rules
 from tools.pages.settings import SERVICES, build_settings
 from tools.pages.topics import build_topics
 from tools.paths import ROOT
@@ -43,6 +44,7 @@ def build_documents(root: Path) -> Mapping[Path, str]:
         REFERENCE / "metrics.md": build_metrics(read_sources(root), SERVICES),
         REFERENCE / "ops.md": build_ops(),
         REFERENCE / "reasons.md": build_reasons(),
+        REFERENCE / "rules.md": build_rules(),
         REFERENCE / "settings.md": build_settings(),
         REFERENCE / "topics.md": build_topics(load_catalogue(), SERVICES),
         Path("zarathustra/cli/help_pages.json"): render_pages(cli),

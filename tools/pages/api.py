@@ -36,7 +36,7 @@ TOPICS: Final = {
     "Results": "Competition Phase Position Stage Leaderboards EntryList ListedEntry Progress Reward Step Outcome "
     "format_ether",
     "Predicting": "load_predictor Predictor Predictions",
-    "Errors": "ZarathustraError Invalid Retry Reason",
+    "Errors": "ZarathustraError Invalid Refusal Finding Retry Reason",
 }
 
 

@@ -4,6 +4,7 @@ from typing import Any
 
 from zarathustra.cli.reverts import explain_revert
 from zarathustra.core.errors import Missing, Outage, Retry, ZarathustraError
+from zarathustra.core.findings import Refusal
 from zarathustra.core.reasons import Reason
 
 FAILED = 1
@@ -54,11 +55,13 @@ def describe_error(error: ZarathustraError) -> str:
 
 def to_document(error: ZarathustraError) -> dict[str, Any]:
     """Convert an error to the object that --json prints."""
+    findings = error.findings if isinstance(error, Refusal) else ()
     return {
         "reason": error.reason.code,
         "message": error.message,
         "details": {name: str(value) for name, value in error.details.items()},
         "explanation": " ".join(_list_explanations(error)),
+        **({"findings": [finding.to_document() for finding in findings]} if findings else {}),
     }
 
 

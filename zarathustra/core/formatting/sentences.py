@@ -8,6 +8,11 @@ def capitalize(text: str) -> str:
     return text[:1].upper() + text[1:]
 
 
+def to_sentence(text: str) -> str:
+    """Turn a message fragment into a whole sentence."""
+    return f"{capitalize(text).removesuffix('.')}."
+
+
 def join_names(names: Sequence[str], word: str = "and", *, limit: int = 8) -> str:
     """List quoted names, as in "'a', 'b' and 'c'". A list longer than `limit` ends with the number of the others."""
     shown = list(map(repr, names))

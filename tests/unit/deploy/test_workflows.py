@@ -1,8 +1,11 @@
-"""Tests that the GitHub workflows use actions on a supported version of Node."""
+"""Tests that the GitHub workflows use actions on a supported version of Node, and run the whole gate."""
 
 import re
 
+import yaml
+
 from tests.kit.paths import ROOT
+from tools.checks import build_checks, select_checks
 
 # The oldest major version that we accept of each action. Its action.yml says `using: node24`.
 ON_NODE_24 = {
@@ -24,3 +27,12 @@ def test_no_action_runs_on_node_20() -> None:
     used = re.findall(r"uses: (\S+)@(?:\w+ # )?v(\d+)", workflows)  # a pinned commit has its version in a comment
     assert len(used) == workflows.count("uses: ")
     assert [(action, major) for action, major in used if int(major) < ON_NODE_24[action]] == []
+
+
+def test_parallel_jobs_run_every_check_of_the_gate_once() -> None:
+    workflow = yaml.safe_load((ROOT / ".github" / "workflows" / "test.yml").read_text())
+    jobs = workflow["jobs"]["checks"]["strategy"]["matrix"]["tiers"]
+
+    selected = [check.name for tiers in jobs for check in select_checks(tiers.split())]
+
+    assert sorted(selected) == sorted(check.name for check in build_checks())

@@ -1,4 +1,4 @@
-"""Subclasses that keep Faust 0.15.3 from skipping records or stalling. They use private names, so Faust is pinned.
+"""Subclasses that keep Faust from skipping records or stalling. They use private names, so Faust is pinned.
 
 During a rebalance or recovery Faust discards the records that it has fetched, and later seeks back to read them again.
 That loses records in four ways:

@@ -1,7 +1,7 @@
 """Loads the contracts' ABIs, and maps calls, results, events and errors to and from our dataclasses.
 
 The ABI's camelCase names become snake_case fields: the event `TaskOpened(taskId, …)` is the dataclass
-`core.facts.events.TaskOpened(task_id, …)`. One decoder therefore handles every event and struct, and a golden test
+`core.events.TaskOpened(task_id, …)`. One decoder therefore handles every event and struct, and a golden test
 checks that the names match. Such an event dataclass is called a *fact*. eth_abi does the encoding itself.
 """
 

@@ -5,7 +5,7 @@ rows. Test sets are drawn from up to 45,000 other rows, so those of one table ov
 luck, derives the prize and computes the scores. No seed is picked.
 
 Each table is run under two rules. `default` is the product's. `capped` drops a margin that exceeds 1 % of the
-baseline's loss, always guarantees half, and scores classes by accuracy or AUC, as release 0.11.0 does.
+baseline's loss, always guarantees half, and scores classes by accuracy or AUC.
 
   sure     competitions that guarantee a part of the prize
   margin   its median, as a share of the baseline's loss

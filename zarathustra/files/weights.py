@@ -47,13 +47,13 @@ from zarathustra.files.saved_folders import (
 )
 from zarathustra.files.state_dicts import COMPILED, MAX_DEPTH, OTHER_CLASS, encode_state, list_attributes
 from zarathustra.formats.architecture import ARCHITECTURE_4, Architecture
+from zarathustra.formats.float_types import DTYPES
 from zarathustra.formats.limits import MAX_PARAMETERS_BYTES
 from zarathustra.formats.metadata import ADAPTER_CONFIG
 from zarathustra.formats.model_file import validate_submission
 from zarathustra.formats.module_state import COUNTER
 from zarathustra.formats.open_architecture import AnyArchitecture
 from zarathustra.formats.opt_in import list_used_formats
-from zarathustra.formats.parameters import DTYPES
 from zarathustra.formats.tensor_file import Shape, find_shapes, read_tensors
 from zarathustra.starter_kit.install_source import build_install_hint
 

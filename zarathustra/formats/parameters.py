@@ -20,6 +20,7 @@ from zarathustra.core.limits import MAX_DATA_BYTES, MAX_TASK_BYTES, MAX_TEST_SET
 from zarathustra.core.reasons import Reason
 from zarathustra.formats.architecture import Architecture
 from zarathustra.formats.base_views import resolve_view
+from zarathustra.formats.float_types import DTYPES, upcast_to_float32
 from zarathustra.formats.limits import MAX_PARAMETERS_BYTES, STANDARD_MODEL_BYTES
 from zarathustra.formats.module_state import FIXED_PREFIX, StateTensor
 from zarathustra.formats.open_architecture import AnyArchitecture, OpenArchitecture
@@ -29,11 +30,8 @@ from zarathustra.formats.tensor_file import LENGTH_BYTES, MAX_HEADER_BYTES, Dtyp
 
 MAX_MAGNITUDE = 1e3  # larger weights are only useful if they cancel, which loses precision
 MAX_ELEMENTS_BESIDE_LARGE_TEST_SET = 2**26  # of the weights and the base: 256 MiB as float32
-# numpy has no bfloat16: its bits are read as integers.
-DTYPES: Dtypes = {"F32": np.dtype("<f4"), "F16": np.dtype("<f2"), "BF16": np.dtype("<u2")}
 POSITIONS: Dtypes = {"I32": np.dtype("<i4")}  # they count from 1, and 0 stands for the number 0
 FIXED_DTYPES: Dtypes = {"F32": DTYPES["F32"], "F64": np.dtype("<f8"), "I64": np.dtype("<i8"), "BOOL": np.dtype(bool)}
-HALVES = np.arange(2**16, dtype=np.uint16).view(np.float16).astype(np.float32)  # every float16, by its bits
 
 Tensors = dict[str, NDArray[Any]]  # float32, except for the integer tensors of a model file
 
@@ -151,7 +149,7 @@ def iter_fixed_state(architecture: Architecture, raw: bytes) -> Iterator[tuple[S
         raise Invalid(Reason.BAD_DATA, f"base: {error.message}", **error.details) from error
     for one in architecture.fixed:
         stored = tensors[FIXED_PREFIX + one.name]
-        yield one, _upcast_to_float32(stored) if stored.dtype in DTYPES.values() else stored
+        yield one, upcast_to_float32(stored) if stored.dtype in DTYPES.values() else stored
 
 
 def read_positions(architecture: Architecture, raw: bytes) -> Tensors:
@@ -243,7 +241,7 @@ def convert_floats(
     name: str, stored: NDArray[Any], spec: TensorSpec, *, max_magnitude: float = MAX_MAGNITUDE
 ) -> NDArray[np.float32]:
     """Return a stored tensor as float32. Raises Invalid unless all its values are finite and in range."""
-    values = _upcast_to_float32(stored)
+    values = upcast_to_float32(stored)
     low, high = values.min(), values.max()  # no temporary arrays; both are NaN if any value is
     if not (np.isfinite(low) and np.isfinite(high)):
         raise Invalid(Reason.NOT_FINITE, "tensor holds NaN or infinity", name=name)
@@ -252,13 +250,3 @@ def convert_floats(
     if spec.name == "running_var" and low < 0:
         raise Invalid(Reason.OUT_OF_RANGE, "variance is negative", name=name)
     return values
-
-
-def _upcast_to_float32(values: NDArray[Any]) -> NDArray[np.float32]:
-    """Convert float16 or bfloat16 values to float32, which is lossless."""
-    if values.dtype == DTYPES["BF16"]:  # the upper half of a float32
-        bits: NDArray[np.uint32] = np.left_shift(values, 16, dtype=np.uint32)
-        return bits.view(np.float32)
-    if values.dtype == DTYPES["F16"]:  # NumPy's own conversion is six times as slow on denormal numbers
-        return np.asarray(HALVES[values.view("<u2")])
-    return values.astype(np.float32, copy=False)

@@ -76,6 +76,16 @@ _SIGNATURES: Final = {
     "look_up": "pspspspsp",
     "rank_keys": "psp",
     "look_up_ranks": "pspsppsp",
+    "measure_projection": "",
+    "project": "pppspsppp",
+    "normalize_groups": "pppsfpp",
+    "rotate_and_store": "pppppppppp",
+    "measure_cached_attention": "s",
+    "attend_cached": "ppppppppfppp",
+    "gate": "pppp",
+    "add_residual": "pppp",
+    "choose_tokens": "ppp",
+    "sum_logits": "pppspp",
 }
 
 

@@ -1,0 +1,1 @@
+"""Decoder-only language models: a base's configuration, LoRA adapters, and the work that tokens cost."""

@@ -60,7 +60,7 @@ class OwnGateway:
         """
         root = parse_cid(cid)
         size = self._verified_sizes.get((root, max_bytes))
-        if size is not None and await self._is_pinned(root):
+        if size is not None and root in await self._store.fetch_pins(root):
             return size
         size = (await self._read(root, max_bytes, keeps_content=False)).size
         if size > CHUNK_BYTES:
@@ -80,11 +80,6 @@ class OwnGateway:
             if (await self._http.request("GET", f"{self._url}/livez", max_bytes=MAX_ANSWER_BYTES)).is_success:
                 return
         raise Retry(Reason.GATEWAY_FAILED, "our gateway does not respond: GATEWAY_URL must be its private port")
-
-    async def _is_pinned(self, root: BlockId) -> bool:
-        with suppress(Retry):  # older content stores reject the request
-            return root in await self._store.fetch_pins(root)
-        return False
 
     async def _read(self, root: BlockId, max_bytes: int, *, keeps_content: bool) -> FileReader:
         reader = FileReader(root, max_bytes=max_bytes, keeps_content=keeps_content, checks_hashes=False)

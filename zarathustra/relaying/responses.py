@@ -10,7 +10,6 @@ from zarathustra.formats.opt_in import find_unsupported_format
 from zarathustra.formats.versions import EVALUATOR_11
 from zarathustra.relaying.messages import CodeRequest, NameRequest, NoteRequest, PicksRequest, Revocation, TeamRequest
 
-PROTOCOL: Final = 4
 MAX_DEADLINE_MARGIN_SECONDS: Final = 3_600
 
 
@@ -22,7 +21,6 @@ class RelayerInfo:
     chain_id: int
     has_email: bool
     projects: tuple[ProjectId, ...]
-    protocol: int = PROTOCOL  # clients of 0.11.0 choose their messages by it
     is_ready: bool = True  # False while its RPC node or evaluator fails, so that it could not claim a prize
     deadline_margin_seconds: int = 60  # it takes no entries this close to a deadline
     noted_projects: tuple[ProjectId, ...] = ()  # continuous projects that it has notes for

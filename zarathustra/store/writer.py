@@ -11,8 +11,7 @@ fetcher tries first.
 import asyncio
 import io
 import warnings
-from collections.abc import Callable, Mapping
-from contextlib import suppress
+from collections.abc import Callable
 from functools import partial
 from typing import TYPE_CHECKING, Final, TypeVar
 
@@ -36,14 +35,12 @@ ANSWER_SECONDS = 60.0  # read timeout: long enough for the node to hash and sync
 # ipfshttpclient passes a parameter that urllib3 3 rejects, so `pyproject.toml` keeps urllib3 below 3.
 warnings.filterwarnings("ignore", message="The 'strict' parameter is no longer needed", category=FutureWarning)
 
-BAD_REQUEST, INSUFFICIENT_STORAGE = 400, 507
+INSUFFICIENT_STORAGE = 507
 CONTENT_STORE: Final = "zarathustra-store"  # the `System` that `services/store` reports in its version response
 UPLOAD_PIECE_BYTES = 1 << 18  # the client's default of 8 KiB needs 32,768 writes for 256 MiB
 
 # Chunking and linking determine a file's CID, so we set them explicitly. Kubo recommends other node settings.
-LAYOUT: Final = {"chunker": f"size-{CHUNK_BYTES}", "hash": "sha2-256"}
-# Matters only for files over 45 MB. Older releases of the content store reject this option and never need it.
-FAN_OUT: Final = {"max-file-links": str(LINKS_PER_NODE)}
+LAYOUT: Final = {"chunker": f"size-{CHUNK_BYTES}", "hash": "sha2-256", "max-file-links": str(LINKS_PER_NODE)}
 
 # The client asserts on and indexes into responses, so a malformed one raises these.
 _MALFORMED_ANSWER = (AssertionError, AttributeError, LookupError, TypeError)
@@ -73,9 +70,7 @@ class Writer:
         if len(data) > MAX_ARTEFACT_BYTES:
             raise Invalid(Reason.OVERSIZE, "larger than any artefact", length=len(data), limit=MAX_ARTEFACT_BYTES)
         expected = await asyncio.to_thread(compute_cid, data)
-        answered = await self._call(lambda client: _add(client, data, is_pinned, LAYOUT))
-        if answered != expected:
-            answered = await self._call(lambda client: _add(client, data, is_pinned, LAYOUT | FAN_OUT))
+        answered = await self._call(lambda client: _add(client, data, is_pinned))
         if answered != expected:
             raise Retry(Reason.CID_MISMATCH, "node gave the artefact another CID", expected=expected, answered=answered)
         return expected
@@ -103,13 +98,8 @@ class Writer:
         root = parse_cid(cid)
         reader = FileReader(root, max_bytes=max_bytes, keeps_content=False, checks_hashes=False)
         reader.supply(root, await self._ensure_block(root))
-        if reader.wanted() and not await self._is_pinned(root):
+        if reader.wanted() and not await self._call(lambda client: _list_pin_names(client, root.cid)):
             await self._copy_blocks(reader)
-
-    async def _is_pinned(self, root: BlockId) -> bool:
-        with suppress(Retry):  # older content stores reject the request
-            return bool(await self._call(lambda client: _list_pin_names(client, root.cid)))
-        return False
 
     async def _copy_blocks(self, reader: FileReader) -> None:
         while wanted := reader.wanted():
@@ -130,7 +120,7 @@ class Writer:
         is_kubo = client.version().get("System") != CONTENT_STORE
         if is_kubo and not is_pinned:
             return None
-        # Without size-only, Kubo counts all its blocks. Older content stores reject the option.
+        # Without size-only, Kubo counts all its blocks. The content store does not have that option.
         space = client.repo.stat(opts={"size-only": "true"} if is_kubo else {})
         quota, used = int(space["StorageMax"]), int(space["RepoSize"])
         if is_pinned and used + length > quota:  # only then does it matter how much of that is garbage
@@ -186,23 +176,16 @@ def _get_http_status(error: Exception) -> int | None:
     return int(error.original.response.status_code)
 
 
-def _add(client: "ipfshttpclient.Client", data: bytes, is_pinned: bool, layout: Mapping[str, str]) -> str:
+def _add(client: "ipfshttpclient.Client", data: bytes, is_pinned: bool) -> str:
     # Without both keywords, Kubo returns a CIDv0 with dag-pb leaves.
-    added = client.add(io.BytesIO(data), pin=is_pinned, raw_leaves=True, cid_version=1, opts=dict(layout))
+    added = client.add(io.BytesIO(data), pin=is_pinned, raw_leaves=True, cid_version=1, opts=dict(LAYOUT))
     return str(added["Hash"])
 
 
 def _pin(client: "ipfshttpclient.Client", cid: str, end: PinEnd | None) -> None:
     """Pin a file that the node already has, until `end`, or permanently if the node does not support pin names."""
-    from ipfshttpclient.exceptions import ErrorResponse
-
-    try:
-        if end is not None and _pin_until(client, cid, end):
-            return
-    except ErrorResponse as error:
-        if _get_http_status(error) != BAD_REQUEST:  # older content stores respond with 400
-            raise
-    client.pin.add(cid, offline=True)
+    if end is None or not _pin_until(client, cid, end):
+        client.pin.add(cid, offline=True)
 
 
 def _pin_until(client: "ipfshttpclient.Client", cid: str, end: PinEnd) -> bool:

@@ -73,17 +73,14 @@ async def test_add_overrides_the_default_chunker_of_the_node() -> None:
     app.add_routes([web.post("/api/v0/add", on_add)])
     async with serve_http(app, "127.0.0.1:0") as port:
         assert await Writer(f"http://127.0.0.1:{port}", source=MemoryStore()).add(data) == compute_cid(data)
-    assert ["max-file-links=174" in query for query in asked] == [False, True]  # older stores reject this option
+    assert ["max-file-links=174" in query for query in asked] == [True]
 
 
-@pytest.mark.parametrize("is_refused", [True, False], ids=["earlier content store", "Kubo before 0.38"])
-async def test_pin_is_permanent_if_the_node_does_not_support_pin_names(is_refused: bool) -> None:
+async def test_pin_is_permanent_if_the_node_does_not_support_pin_names() -> None:
     """Without pin names, another project that needs the file for longer could not see that the pin expires."""
     pins: dict[str, str] = {}
 
     async def on_pin(request: web.Request) -> web.Response:
-        if is_refused and {"name", "names"} & set(request.query):
-            return web.json_response({"Message": "unknown options", "Code": 0, "Type": "error"}, status=400)
         if request.match_info["command"] == "add":
             pins[request.query["arg"]] = request.query.get("name", "")
         return web.json_response({"Pins": list(pins), "Keys": {cid: {"Type": "recursive"} for cid in pins}})

@@ -39,10 +39,6 @@ from zarathustra.sdk.projects.folder import (
 from zarathustra.starter_kit.training import SCRIPT
 from zarathustra.system.atomic_files import PRIVATE, create_file
 
-EARLIER_ORDER: Final = (
-    "Release 0.10.0 and earlier ones shuffled test rows that now keep their order. To write the same test set as they "
-    "did, pass `ordered=False`"
-)
 # A wheel has the scaffold next to this module; a checkout has it in `examples/`.
 _PACKAGED: Final = Path(__file__).parents[1] / "scaffold"
 SCAFFOLD: Final = _PACKAGED if _PACKAGED.is_dir() else Path(__file__).resolve().parents[3] / "examples" / "square"
@@ -125,15 +121,13 @@ def write_competition(
     """
     require_empty(folder)
     files = _add_upload_url(_list_files(artefacts, terms), drop_box)
-    spec = artefacts.spec
-    has_default_order = spec.has_own_module and spec.metadata.dataset.ordered is None
-    write_secret(locate_test_set(folder), test_set, "test set", advice=EARLIER_ORDER if has_default_order else "")
+    write_secret(locate_test_set(folder), test_set, "test set")
     if leaderboard_labels:
         write_secret(locate_leaderboard_labels(locate_test_set(folder)), leaderboard_labels, "file of labels")
     return write_folder(folder, files)
 
 
-def write_secret(path: Path, content: bytes, kind: str, *, advice: str = "") -> None:
+def write_secret(path: Path, content: bytes, kind: str) -> None:
     """Write a file with private permissions. An identical existing file is fine, so a run can be repeated."""
     try:
         if not path.exists():
@@ -143,7 +137,7 @@ def write_secret(path: Path, content: bytes, kind: str, *, advice: str = "") -> 
             path.chmod(PRIVATE)
         else:
             why = f"a different {kind} has this name, and a published project may need it: move it, or rename FOLDER"
-            raise Invalid(Reason.FILE_EXISTS, f"{why}. {advice}" if advice else why, path=path)
+            raise Invalid(Reason.FILE_EXISTS, why, path=path)
     except OSError as error:
         raise Invalid(Reason.UNREADABLE, f"cannot write the {kind}", path=path, error=error.strerror) from error
 

@@ -1,11 +1,17 @@
 """The preprocessing file of a published project, which its metadata links to."""
 
 from zarathustra.core.errors import Invalid
-from zarathustra.core.types import ProjectId
-from zarathustra.formats.metadata import ANNOUNCEMENT_LINK, FORUM_LINK, IPFS, parse_metadata, restore_terms, set_link
+from zarathustra.formats.metadata import (
+    ANNOUNCEMENT_LINK,
+    FORUM_LINK,
+    IPFS,
+    Metadata,
+    link_preprocessing,
+    parse_metadata,
+    set_link,
+)
 from zarathustra.formats.preprocessing import MAX_BYTES
 from zarathustra.sdk.network.client import Reader
-from zarathustra.sdk.projects.listing import fetch_metadata
 from zarathustra.store.cid import parse_cid
 
 
@@ -18,16 +24,14 @@ async def fetch_linked_preprocessing(reader: Reader, metadata: bytes) -> bytes:
     return await reader.artefacts.fetch(cid, max_bytes=MAX_BYTES)
 
 
-async def copy_preprocessing_link(reader: Reader, project_id: ProjectId, metadata: bytes) -> bytes:
-    """Copy the published link to the preprocessing file into new metadata. Predicting raw rows needs that link.
+def keep_links(current: Metadata, replacement: bytes) -> bytes:
+    """Copy the links that an owner's local file usually lacks into a project's new metadata.
 
-    The licence and the other published terms are copied too, because clients up to 0.4.0 read only the latest file.
-    So are the latest announcement and the forum, which an owner's local file usually lacks.
+    These are the preprocessing file, the latest announcement and the forum. Readers take the terms from the first file.
     """
-    published = await fetch_metadata(reader, project_id, await reader.market.fetch_project(project_id))
-    if published is None:
-        return metadata
-    if published.announcement_cid:  # an older one in the file would be posted again
-        metadata = set_link(metadata, ANNOUNCEMENT_LINK, IPFS + published.announcement_cid)
-    links = {**(published.links or {}), **(parse_metadata(metadata).links or {})}
-    return restore_terms(published, set_link(metadata, FORUM_LINK, links.get(FORUM_LINK)))
+    if current.preprocessing_cid:  # it may have been added after publishing
+        replacement = link_preprocessing(replacement, current.preprocessing_cid)
+    if current.announcement_cid:  # an older one in the file would be posted again
+        replacement = set_link(replacement, ANNOUNCEMENT_LINK, IPFS + current.announcement_cid)
+    links = {**(current.links or {}), **(parse_metadata(replacement).links or {})}
+    return set_link(replacement, FORUM_LINK, links.get(FORUM_LINK))

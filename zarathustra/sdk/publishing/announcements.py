@@ -12,14 +12,13 @@ from zarathustra.formats.metadata import (
     MAX_BYTES,
     WEB_SCHEMES,
     expect_address,
-    restore_terms,
     set_link,
 )
 from zarathustra.formats.posts import encode_announcement, normalize_post
 from zarathustra.formats.source_checks import validate_no_secret
 from zarathustra.sdk.network.client import Client
 from zarathustra.sdk.network.storing import storing_files
-from zarathustra.sdk.projects.listing import fetch_metadata_cid, fetch_published_metadata
+from zarathustra.sdk.projects.listing import fetch_metadata_cid
 from zarathustra.signing.account_secret import require_no_secret
 from zarathustra.store.unixfs import compute_cid
 
@@ -50,10 +49,9 @@ async def _change_link(
     if project.owner != client.address:
         owner = format_address(project.owner)
         raise Invalid(Reason.BAD_ARGUMENT, f"only the account that published the project, {owner}, can do this")
-    published = await fetch_published_metadata(reader, project)
     latest = await reader.artefacts.fetch(await fetch_metadata_cid(reader, project_id, project), max_bytes=MAX_BYTES)
     try:
-        metadata = restore_terms(published, set_link(latest, name, link))
+        metadata = set_link(latest, name, link)
     except Invalid as error:
         error.add_note("The project's metadata is malformed or full. Replace it with `project set-metadata` first.")
         raise

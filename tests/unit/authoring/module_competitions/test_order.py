@@ -71,11 +71,11 @@ def test_classes_that_recur_in_long_runs_keep_their_order(tmp_path):
     assert_in_order(create(tmp_path / "p", test=test), test)
 
 
-def test_rerun_that_finds_a_shuffled_test_set_names_the_option_that_repeats_it(tmp_path):
+def test_rerun_in_another_order_does_not_replace_the_test_set(tmp_path):
     draft = create(folder := tmp_path / "p", ordered=False)
     assert_shuffled(draft, TEST)
     folder.rename(tmp_path / "published")
-    with pytest.raises(Invalid, match=r"a different test set has this name.*pass `ordered=False`"):
+    with pytest.raises(Invalid, match="a different test set has this name"):
         create(folder)
     assert create(folder, ordered=False).test_set == draft.test_set
 

@@ -3,15 +3,7 @@
 import pytest
 
 import zarathustra
-from tests.kit.module_competitions import Classifier, build_rows, create
-
-
-def test_module_in_create_competition_names_the_right_function(tmp_path):
-    options = {"test": build_rows(9, 1), "module": Classifier(), "deadline": "30d"}
-    with pytest.raises(TypeError, match="call create_module_competition"):
-        zarathustra.create_competition(tmp_path / "a", build_rows(9, 0), **options)
-    with pytest.raises(TypeError, match=r"unexpected keyword argument 'metrc'$"):
-        zarathustra.create_competition(tmp_path / "a", build_rows(9, 0), metrc="mae", deadline="30d")
+from tests.kit.module_competitions import build_rows, create
 
 
 def test_missing_module_is_refused(tmp_path):

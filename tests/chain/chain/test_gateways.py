@@ -6,7 +6,7 @@ import pytest
 
 from tests.kit.chain.market import OPERATOR_KEYS, TestMarket
 from zarathustra.chain.deployments.deploy import add_gateways
-from zarathustra.chain.deployments.deployment import DeployedContract, dump_record, parse_record, to_document
+from zarathustra.chain.deployments.deployment import DeployedContract, dump_record, parse_record
 from zarathustra.chain.deployments.releases import THIRD
 from zarathustra.chain.deployments.wiring import validate_deployment
 from zarathustra.chain.gateways import GatewaysContract, GatewaysReader
@@ -26,7 +26,7 @@ async def test_any_account_adds_gateways_to_an_earlier_deployment(market: TestMa
 
     record = parse_record(dump_record(await add_gateways(market.contributor, market.rpc, market.record)))
     await validate_deployment(market.rpc, record)
-    assert (record.release, to_document(record)["format"]) == (THIRD, "deployment/3")
+    assert record.release == THIRD
 
     await GatewaysContract(market.owner, record.deployment).set_url(OPERATORS[1], URL)
     assert await GatewaysReader(market.rpc, record.deployment).fetch_urls(OPERATORS) == {OPERATORS[1]: URL}

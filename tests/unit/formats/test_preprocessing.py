@@ -117,7 +117,7 @@ def test_preprocessed_images_and_texts_match_the_stored_data_set() -> None:
         lambda file: file["columns"][0].update(scale=0),
         lambda file: file["columns"][0].update(mean=True),
         lambda file: file["columns"][0].update(name="a\x1b[2J"),
-        lambda file: file["columns"][1].update(categories=["a", "A"]),
+        lambda file: file["columns"][1].update(categories=["a", "a"]),
         lambda file: file["target"].update(classes=["a", "b"]),
     ],
 )

@@ -17,10 +17,10 @@ A deployment with several markets has one more key:
 
       "markets": [{"number": 1, "deployed_at": 90, "contracts": {"AvsLogic": {…}, "Holdout": {…}, …}}]
 
-A file is written in the oldest format that can hold it, so that earlier releases can still read it. Without any
-Holdout, that is "deployment/1" for one market and "deployment/2" for several; neither has Holdout's parameters.
-"deployment/3" has a Holdout of release 0.3.0. "deployment/4" also lists ProjectDesk, and the parameters of guarantees.
-"deployment/5" also lists HoldoutDesk, and "deployment/6" OfferDesk.
+Files are written as "deployment/6", whatever the release of their contracts, and the earlier formats are still read.
+"deployment/1" has one market and "deployment/2" several; neither has a Holdout or its parameters. "deployment/3" has a
+Holdout of release 0.3.0. "deployment/4" also lists ProjectDesk, and the parameters of guarantees. "deployment/5" also
+lists HoldoutDesk, and "deployment/6" OfferDesk.
 
 "contracts" may list Gateways and OperatorKeys in any format, because they can be added to any deployment.
 
@@ -61,13 +61,19 @@ from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Address, BlockNumber
 from zarathustra.core.unknown_keys import NEARLY_THE_SAME, find_intended_key
 
-FORMAT: Final = "deployment/1"
+FORMAT: Final = "deployment/6"
+ONE_MARKET_FORMAT: Final = "deployment/1"
 MARKETS_FORMAT: Final = "deployment/2"
-HOLDOUT_FORMAT: Final = "deployment/3"
-GUARANTEE_FORMAT: Final = "deployment/4"
-DESKS_FORMAT: Final = "deployment/5"
-OFFERS_FORMAT: Final = "deployment/6"
-FORMATS: Final = (FORMAT, MARKETS_FORMAT, HOLDOUT_FORMAT, GUARANTEE_FORMAT, DESKS_FORMAT, OFFERS_FORMAT)
+# The parameters that each format lacks. They get their defaults, which the contracts of that time do not use.
+MISSING_PARAMETERS: Final[Mapping[str, Sequence[str]]] = {
+    ONE_MARKET_FORMAT: HOLDOUT_FIELDS + GUARANTEE_FIELDS,
+    MARKETS_FORMAT: HOLDOUT_FIELDS + GUARANTEE_FIELDS,
+    "deployment/3": GUARANTEE_FIELDS,
+    "deployment/4": (),
+    "deployment/5": (),
+    FORMAT: (),
+}
+FORMATS: Final = tuple(MISSING_PARAMETERS)
 MAX_FILE_LENGTH: Final = 256 * 1024  # an untrusted network file could point to an endless file
 _CODE_HASH: Final = re.compile(r"0x[0-9a-f]{64}")
 OPTIONAL_CONTRACTS: Final = (abi.TIMELOCK, abi.HOLDOUT, *DESKS, abi.GATEWAYS, abi.OPERATOR_KEYS)
@@ -230,9 +236,8 @@ def to_document(record: DeploymentRecord) -> dict[str, Any]:
         {"number": market.number, "deployed_at": market.deployed_at, "contracts": _dump_contracts(market.contracts)}
         for market in record.markets
     ]
-    version, parameters = _choose_format(record), dump_plain_parameters(record.parameters)
     return {
-        "format": version,
+        "format": FORMAT,
         "chain_id": record.chain_id,
         "deployer": format_address(record.deployer),
         "deployed_at": record.deployed_at,
@@ -241,28 +246,9 @@ def to_document(record: DeploymentRecord) -> dict[str, Any]:
         "timelock_delay_s": admin.delay_s if isinstance(admin, TimelockParameters) else None,
         "resolver": format_address(record.parameters.resolver),
         "treasury": format_address(record.parameters.treasury),
-        "parameters": {name: parameters[name] for name in _list_parameters(version)},
+        "parameters": dump_plain_parameters(record.parameters),
         **({"markets": markets} if markets else {}),
     }
-
-
-def _choose_format(record: DeploymentRecord) -> str:
-    names = {*record.contracts, *(name for market in record.markets for name in market.contracts)}
-    if abi.OFFER_DESK in names:
-        return OFFERS_FORMAT
-    if abi.HOLDOUT_DESK in names:
-        return DESKS_FORMAT
-    if abi.PROJECT_DESK in names:
-        return GUARANTEE_FORMAT
-    if abi.HOLDOUT in names:
-        return HOLDOUT_FORMAT
-    return MARKETS_FORMAT if record.markets else FORMAT
-
-
-def _list_parameters(version: str) -> list[str]:
-    missing = {OFFERS_FORMAT: (), DESKS_FORMAT: (), GUARANTEE_FORMAT: (), HOLDOUT_FORMAT: GUARANTEE_FIELDS}
-    later = missing.get(version, HOLDOUT_FIELDS + GUARANTEE_FIELDS)
-    return [name for name in PLAIN_FIELDS if name not in later]
 
 
 def _dump_contracts(contracts: Mapping[str, DeployedContract]) -> dict[str, Any]:
@@ -299,7 +285,7 @@ def parse_document(document: Any) -> DeploymentRecord:
     found = document.get("format", FORMAT) if isinstance(document, dict) else FORMAT
     if found not in FORMATS:
         raise ValueError(f"format is {found!r}; this version reads {', '.join(FORMATS)}")
-    has_markets = found == MARKETS_FORMAT or (found != FORMAT and "markets" in document)
+    has_markets = found == MARKETS_FORMAT or (found != ONE_MARKET_FORMAT and "markets" in document)
     validate_names("deployment", document, (*FIELDS, "markets") if has_markets else FIELDS, optional=("markets",))
     contracts = _parse_contracts_by_name(
         document["contracts"], (*abi.CONTRACTS, *DESKS, abi.GATEWAYS, abi.OPERATOR_KEYS)
@@ -386,7 +372,7 @@ def _parse_roles(document: Any) -> RoleHolders:
 
 def _parse_parameters(document: Mapping[str, Any], *, has_timelock: bool) -> DeploymentParameters:
     roles = _parse_roles(document["roles"])
-    names = _list_parameters(document["format"])
+    names = [name for name in PLAIN_FIELDS if name not in MISSING_PARAMETERS[document["format"]]]
     validate_names("parameters", document["parameters"], names)
     return DeploymentParameters(
         admin=_parse_admin(roles, document["timelock_delay_s"], has_timelock=has_timelock),

@@ -46,7 +46,7 @@ It also describes a competition whose entries are files of predictions. Several 
 
 `preprocessing/4` is only for those, and adds further columns of the id: `"id": "city", "other_ids": ["year", "week"]`.
 
-A file gets the lowest version that can express it, so that older releases can read it if possible.
+Files are written as `preprocessing/3`, or as `preprocessing/4` if they have `other_ids`.
 
 No evaluation reads this file. A project's metadata links to it.
 """
@@ -66,7 +66,7 @@ from zarathustra.formats.evaluators.numbers import MAX_BOUND
 from zarathustra.formats.metadata import MAX_ITEMS, clean_text, expect_address
 from zarathustra.formats.named_file import CID
 from zarathustra.formats.preprocessing.dates import locate_dates
-from zarathustra.formats.preprocessing.encoding import is_unscaled, list_case_sensitive, list_labels, normalize_category
+from zarathustra.formats.preprocessing.encoding import is_unscaled, list_labels, normalize_category
 from zarathustra.formats.preprocessing.schema import (
     DATE_ORIGIN,
     UNIX,
@@ -74,7 +74,6 @@ from zarathustra.formats.preprocessing.schema import (
     Column,
     DataLink,
     ImagePreprocessing,
-    Media,
     NumberColumn,
     PredictionFiles,
     Preprocessing,
@@ -105,7 +104,7 @@ DATE_ORDERS: Final = ("", "ymd", "dmy", "mdy", UNIX)  # empty: the training file
 def encode_preprocessing(preprocessing: Preprocessing) -> bytes:
     """Serialize a preprocessing file. Floats keep all their digits, so parsing it gives the same values back."""
     fields, is_raw = asdict(preprocessing), is_unscaled(preprocessing)
-    name = _choose_format(preprocessing)
+    name = FORMAT_4 if isinstance(preprocessing, PredictionFiles) and preprocessing.other_ids else FORMAT_3
     if isinstance(preprocessing, TextPreprocessing):
         document = {"kind": "text", "tokenizer": fields.pop("has_tokenizer"), **fields}
     elif isinstance(preprocessing, PredictionFiles):
@@ -124,33 +123,10 @@ def encode_preprocessing(preprocessing: Preprocessing) -> bytes:
             last = {"target": target, "rows": fields.pop("rows") or None, "tokenizer": fields.pop("tokenizer")}
             document = _drop_none({"kind": "sentences", **fields, **last})
         else:
-            head = {"kind": "table", "raw": (is_raw and name == FORMAT_3) or None, "decimal": fields["decimal"]}
+            head = {"kind": "table", "raw": is_raw or None, "decimal": fields["decimal"]}
             roles = {key: fields.get(key) or None for key in ("other_targets", "group", "weight")}
             document = _drop_none({**head, "columns": _describe_columns(preprocessing), "target": target, **roles})
     return (json.dumps({"format": name, **document}, ensure_ascii=False, indent=1) + "\n").encode()
-
-
-def _choose_format(preprocessing: Preprocessing) -> str:
-    """Return the lowest version of the format that can express a preprocessing."""
-    if isinstance(preprocessing, TextPreprocessing):
-        return FORMAT
-    if isinstance(preprocessing, PredictionFiles):
-        return FORMAT_4 if preprocessing.other_ids else FORMAT_3
-    if isinstance(preprocessing, Media) and is_unscaled(preprocessing):
-        return FORMAT_3
-    is_new = bool(list_case_sensitive(preprocessing.target.classes))
-    if isinstance(preprocessing, Tabular):
-        is_new = is_new or preprocessing.group is not None or any(map(_needs_version_3, preprocessing.columns))
-    if isinstance(preprocessing, RawPreprocessing):
-        return FORMAT_3 if is_new or preprocessing.weight or preprocessing.other_targets else RAW_FORMAT
-    return FORMAT_3 if is_new else FORMAT
-
-
-def _needs_version_3(column: Column) -> bool:
-    if isinstance(column, RawColumn) and (column.part or column.is_numeric):
-        return True
-    is_unix = not isinstance(column, CategoryColumn) and column.date_order == UNIX
-    return is_unix or bool(list_case_sensitive(list_labels(column)))
 
 
 def _list_target_keys(has_classes: bool, *, is_raw: bool) -> tuple[str, ...]:
@@ -194,12 +170,8 @@ def parse_preprocessing(raw: bytes) -> Preprocessing:
     kinds = ("table",) if name == RAW_FORMAT else ("table", "image") if is_raw else ("table", "image", "text")
     kind = _expect_choice(document.pop("kind", None), "kind", kinds)
     if kind == "table":
-        parsed = _parse_table(document, is_raw=is_raw)
-    else:
-        parsed = _parse_image(document, is_raw=is_raw) if kind == "image" else _parse_text(document)
-    if name != FORMAT_3 and _choose_format(parsed) == FORMAT_3:
-        raise Invalid(Reason.BAD_JSON, f"the file uses a feature of {FORMAT_3}, such as names that differ only in case")
-    return parsed
+        return _parse_table(document, is_raw=is_raw)
+    return _parse_image(document, is_raw=is_raw) if kind == "image" else _parse_text(document)
 
 
 def find_preprocessing(raw: bytes) -> Preprocessing | None:

@@ -153,8 +153,6 @@ def test_version_2_keeps_fractional_days_and_reads_its_own_training_table(tmp_pa
     written = write_table(save({"x": inputs, "target": np.zeros(1, np.float32)}), file)
     (tmp_path / "train.parquet").write_bytes(written["train.parquet"])
     assert load_fitted_rows(tmp_path / "train.parquet", table)["at"].tolist() == [2.75]
-    with pytest.raises(Invalid, match="a feature of preprocessing/3"):
-        parse_preprocessing(file.replace(b'"ymd"', b'"ymd", "resolution": "day"'))
 
 
 def test_owner_is_told_that_the_own_model_gets_local_times_in_utc(tmp_path: Path) -> None:

@@ -188,10 +188,9 @@ def test_new_market_on_a_network_of_an_earlier_release_round_trips(release: Rele
     assert (deployment.release, deployment.later_markets[0].release) == (release, NEWEST)
 
 
-def test_operator_keys_need_no_new_format_and_must_have_the_known_code() -> None:
+def test_operator_keys_must_have_the_known_code() -> None:
     code_hash = keccak(abi.load_abi(abi.OPERATOR_KEYS).template.code)
     record = replace(build_record(release=SEVENTH), operator_keys=DeployedContract(b"\x0e" * 20, code_hash))
-    assert to_document(record)["format"] == "deployment/5"
     assert parse_record(dump_record(record)).deployment.operator_keys == b"\x0e" * 20
     with pytest.raises(Invalid, match="OperatorKeys has unknown code"):
         _ = replace(record, operator_keys=DeployedContract(b"\x0e" * 20, bytes(32))).deployment

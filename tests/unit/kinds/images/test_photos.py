@@ -141,7 +141,7 @@ def test_fixed_architecture_keeps_its_small_scaled_images(tmp_path: Path) -> Non
     draft = build_competition(tmp_path, replace(OPTIONS, holdout=0.7, is_fixed=True, baseline="linear"))
 
     assert not is_open_architecture(draft.artefacts.architecture)
-    assert json.loads(draft.artefacts.preprocessing)["format"] == "preprocessing/1"
+    assert "raw" not in json.loads(draft.artefacts.preprocessing)
     assert (load(draft.test_set)["x"].dtype, load(draft.test_set)["x"].shape) == (np.float16, (504, 3, 8, 32))
 
 

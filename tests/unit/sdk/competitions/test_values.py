@@ -70,7 +70,7 @@ def test_merged_spellings_and_rounded_numbers_are_named() -> None:
     rows = build_rows(["north", "NORTH", "south"]).assign(count=2**30 + random.integers(10**5, size=ROWS))
     features = fit_features(load_table(rows, "y"), np.arange(ROWS), has_classes=False, is_raw=True)
     assert len(features.preprocessing.columns[1].categories) == 2
-    assert b"preprocessing/2" in encode_preprocessing(features.preprocessing)
+    assert parse_preprocessing(encode_preprocessing(features.preprocessing)) == features.preprocessing
     assert features.notes["merged spellings"] == "'NORTH' and 'north' in kind"
     assert features.notes["rounded to float32"].startswith("count (")
 

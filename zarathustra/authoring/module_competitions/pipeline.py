@@ -23,14 +23,13 @@ from zarathustra.core.reasons import Reason
 from zarathustra.datasets.arrays import Arrays, ArraySet
 from zarathustra.drafting.options import Options
 from zarathustra.files.state_dicts import COMPILED
-from zarathustra.formats.architecture import ARCHITECTURE_5, MAX_INPUTS, MODULE_FORMATS
+from zarathustra.formats.architecture import MAX_INPUTS
 from zarathustra.formats.ops.operations import MAX_DIMENSION
 
 Batch = Mapping[str, Tensor]
 
 USUAL_TARGETS: Final = ("labels", "label", "target", "y")
 OUTPUT: Final = "output"
-LARGE_BASE: Final = 1_000_000  # frozen weights, which `architecture/4` stores twice
 
 
 @dataclass(frozen=True)
@@ -195,12 +194,12 @@ def convert_pipeline(pipeline: Pipeline, example: Arrays, *, method: str) -> Con
     def forward(module: nn.Module, *columns: Tensor) -> Tensor:
         return pipeline.run(module, dict(zip(pipeline.graph_inputs, columns, strict=True)))
 
-    frozen = sum(weight.numel() for weight in pipeline.module.parameters() if not weight.requires_grad)
-    allowed = MODULE_FORMATS if frozen < LARGE_BASE else (ARCHITECTURE_5,)
     batch = pipeline.to_batch(example)
     columns = tuple(batch[name] for name in pipeline.graph_inputs)
     view = replace_forward(pipeline.module, forward)
-    converted = convert_with_notes(view, columns, method=method, inputs=len(pipeline.inputs), formats=allowed)
+    converted = convert_with_notes(
+        view, columns, method=method, inputs=len(pipeline.inputs), reserved_ids=pipeline.graph_inputs
+    )
     return converted._replace(architecture=_rename_inputs(converted.architecture, pipeline.graph_inputs))
 
 

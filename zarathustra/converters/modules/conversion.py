@@ -1,7 +1,7 @@
 """Traces a torch module, and writes the three files of an `architecture/4` or `architecture/5`."""
 
 import json
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager, contextmanager, suppress
 from typing import Any, Final, NamedTuple
 
@@ -48,7 +48,6 @@ from zarathustra.files.state_dicts import to_real_array
 from zarathustra.formats.architecture import (
     MAX_INPUTS,
     MAX_MODULE_NODES,
-    MODULE_FORMATS,
     MODULE_OPERATIONS,
     Input,
     parse_architecture,
@@ -80,13 +79,13 @@ def convert_module(
     example: object,
     notes: Mapping[str, str] | None = None,
     *,
-    formats: Sequence[str] = MODULE_FORMATS,
+    reserved_ids: Collection[str] = (),
 ) -> ConvertedModule:
     """Convert a torch module in evaluation mode, and verify the result against it. The module is not changed.
 
     `example` is a batch, as a tensor or a NumPy array, or a tuple with a batch for each argument of `forward`. Raises
     Invalid if operators cannot compute the module. For an unsupported call, the message quotes its line. `notes` go
-    into the base's metadata. The result has the first of `formats` that can hold it.
+    into the base's metadata. No inner node gets one of the `reserved_ids`.
     """
     with torch.random.fork_rng(devices=[]), torch.inference_mode(False), _suggesting_lora(module):
         torch.default_generator.manual_seed(0)
@@ -100,7 +99,7 @@ def convert_module(
             document, tensors = _write_graph(traced._replace(outputs=outputs), weights, fixed)
             state = list_tensors(own)
             module = TracedModule(document, tensors, {one: state[one.name] for one in fixed}, notes or {})
-            raw, base = encode_module(module, formats)
+            raw, base = encode_module(module, reserved_ids)
             architecture = parse_architecture(raw)
             verify(own, batch, architecture, base)
             return ConvertedModule(raw, encode_own_weights(own, architecture), base)

@@ -1,7 +1,7 @@
-"""Encodes a traced module in the oldest format and for the smallest engine that can hold it."""
+"""Encodes a traced module as an `architecture/5`, for the smallest engine that can hold it."""
 
 import json
-from collections.abc import Mapping, Sequence
+from collections.abc import Collection, Mapping
 from dataclasses import dataclass
 from itertools import product
 from string import ascii_letters, digits
@@ -21,7 +21,6 @@ from zarathustra.formats.architecture import (
     ARCHITECTURE_5,
     FLOAT32,
     FLOAT32_LARGE,
-    MODULE_FORMATS,
     Architecture,
     parse_architecture,
 )
@@ -71,11 +70,12 @@ def require_size(module: nn.Module) -> None:
     _require_base_size(4 * trainable + frozen_bytes, MAX_MODEL_BYTES)
 
 
-def encode_module(traced: TracedModule, formats: Sequence[str] = MODULE_FORMATS) -> tuple[bytes, bytes]:
-    """Return the architecture and the base. Fewer networks have the newer format, and fewer the large engine."""
-    for name, engine in product(formats, (FLOAT32, FLOAT32_LARGE)):
+def encode_module(traced: TracedModule, reserved_ids: Collection[str] = ()) -> tuple[bytes, bytes]:
+    """Return the architecture and the base. The large engine comes last, because not every network has it."""
+    shortened = _shorten_ids(traced, reserved_ids)
+    for engine in (FLOAT32, FLOAT32_LARGE):
         try:
-            return _encode(_shorten_ids(traced) if name == ARCHITECTURE_5 else traced, name, engine)
+            return _encode(shortened, engine)
         except Invalid as error:
             if error.reason not in (Reason.TOO_EXPENSIVE, Reason.OVERSIZE):
                 raise
@@ -84,19 +84,20 @@ def encode_module(traced: TracedModule, formats: Sequence[str] = MODULE_FORMATS)
     raise Invalid(reason, why, **details)
 
 
-def _encode(traced: TracedModule, format_name: str, engine: str) -> tuple[bytes, bytes]:
+def _encode(traced: TracedModule, engine: str) -> tuple[bytes, bytes]:
     def encode_architecture(base: bytes) -> bytes:
-        document = {"format": format_name, "engine": engine, **traced.document, "base": {"cid": compute_cid(base)}}
+        document = {"format": ARCHITECTURE_5, "engine": engine, **traced.document, "base": {"cid": compute_cid(base)}}
         return json.dumps(document, separators=(",", ":")).encode()
 
     base = _encode_base(traced, parse_architecture(encode_architecture(b"")))
     return encode_architecture(base), base
 
 
-def _shorten_ids(traced: TracedModule) -> TracedModule:
+def _shorten_ids(traced: TracedModule, reserved_ids: Collection[str]) -> TracedModule:
     """Give the inner nodes ids of two characters, so that more of them fit in the file."""
     old, outputs = traced.document["nodes"], traced.document["outputs"]
-    ids = {node["id"]: SHORT_IDS[number] for number, node in enumerate(old) if node["id"] not in outputs}
+    free = [name for name in SHORT_IDS if name not in reserved_ids]
+    ids = {node["id"]: free[number] for number, node in enumerate(old) if node["id"] not in outputs}
     nodes = [
         node
         | {key: ids.get(node[key], node[key]) for key in ("id", "weights") if key in node}
@@ -112,15 +113,14 @@ def _shorten_ids(traced: TracedModule) -> TracedModule:
 
 def _encode_base(traced: TracedModule, architecture: Architecture) -> bytes:
     def to_stored(array: Array) -> Tensor:
-        tensor = torch.from_numpy(array.copy())
-        return _narrow(tensor) if architecture.has_compact_base else tensor
+        return _narrow(torch.from_numpy(array.copy()))
 
     stored = {}
     views: dict[str, str] = {}
     for one, tensor in traced.fixed.items():
         name, values = FIXED_PREFIX + one.name, _cast_fixed(read_values(tensor).reshape(one.stored_shape))
         stored[name] = to_stored(values)
-        if architecture.has_compact_base and values.dtype == np.float32:
+        if values.dtype == np.float32:
             views |= _find_views(name, values, traced.tensors)
     for name, array in traced.tensors.items():
         if name not in views:

@@ -125,6 +125,16 @@ async def test_second_creation_of_the_same_test_is_a_twin(market, client, tmp_pa
     assert twin == (Twin(1, is_identical=False) if is_twin else None)
 
 
+async def test_same_module_in_another_format_is_a_twin(market, client, tmp_path):
+    folder = write_project_without_a_goal(tmp_path / "saved")
+    await publish_project(client, load_project(folder).artefacts, load_project(folder).terms)
+    (file := folder / "architecture.json").write_text(file.read_text().replace("architecture/4", "architecture/5"))
+
+    twin = await find_twin(client.reader, client.address, load_project(folder))
+
+    assert twin == Twin(1, is_identical=False)
+
+
 async def test_failed_search_for_a_twin_stops_publishing_unless_it_is_forced(client, square, monkeypatch):
     monkeypatch.setattr(flow, "find_twin", AsyncMock(side_effect=Retry(Reason.UNAVAILABLE, "a file is lost")))
     notices = []

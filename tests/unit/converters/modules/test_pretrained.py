@@ -1,7 +1,6 @@
 """Frozen bases are stored once and exactly, oversized ones are refused early, and adapters keep their settings."""
 
 import json
-from dataclasses import replace
 from types import SimpleNamespace
 
 import pytest
@@ -16,7 +15,6 @@ from zarathustra.converters.torch_utils import copy_module
 from zarathustra.files.adapters import describe_adapter
 from zarathustra.files.weights import encode_weights
 from zarathustra.formats.architecture import parse_architecture
-from zarathustra.formats.engines import ENGINE_SPECS
 from zarathustra.formats.tensor_file import read_metadata
 from zarathustra.sdk.projects.documents import read_document
 
@@ -46,11 +44,8 @@ def _seed():
 
 
 @pytest.mark.parametrize("dtype", [torch.float16, torch.bfloat16, torch.float32])
-def test_base_is_stored_once_if_the_earlier_format_cannot_hold_it(dtype, monkeypatch):
+def test_base_is_stored_once(dtype):
     module = build_language_model().to(dtype)
-    assert json.loads(convert_module(module, TOKENS).architecture)["format"] == "architecture/4"
-    for name, engine in ENGINE_SPECS.items():
-        monkeypatch.setitem(ENGINE_SPECS, name, replace(engine, price=replace(engine.price, max_parameters=100_000)))
 
     files = convert_module(module, TOKENS)
 
@@ -197,3 +192,12 @@ def test_adapter_with_other_settings_is_refused(adapted, key, value, tmp_path):
 def test_local_path_of_the_base_model_is_not_published(tmp_path):
     assert b"org/name" in describe_adapter(build_language_model(base_model_name_or_path="org/name"))
     assert tmp_path.name.encode() not in describe_adapter(build_language_model(base_model_name_or_path=str(tmp_path)))
+
+
+def test_inner_nodes_leave_reserved_ids_to_the_columns():
+    def list_ids(**options):
+        files = convert_module(nn.Linear(2, 1), torch.randn(4, 2), **options)
+        return {node["id"] for node in json.loads(files.architecture)["nodes"]}
+
+    assert "a0" in list_ids()
+    assert "a0" not in list_ids(reserved_ids=["a0"])

@@ -12,6 +12,7 @@ x-ours: &ours {<<: *quiet, pull_policy: never} # the service `image` builds its 
 
 services:
   image: {<<: *quiet, extends: {<<: *shared, service: image}, profiles: !reset []}
+  bases: {<<: *ours, extends: {<<: *shared, service: bases}, profiles: !reset []}
   chain: {<<: *quiet, extends: {<<: *shared, service: chain}, profiles: !reset []}
   kafka: {<<: *quiet, extends: {<<: *shared, service: kafka}, profiles: !reset []}
   kafka-2: {<<: *quiet, extends: {<<: *shared, service: kafka-2}, profiles: !reset []}
@@ -65,6 +66,7 @@ networks:
   relayer-scoring: {internal: true}
 
 volumes:
+  bases:
   network:
   chain:
   kafka:

@@ -9,13 +9,14 @@ import asyncio
 import shutil
 import signal
 import sys
-from collections.abc import Coroutine
+from collections.abc import Coroutine, Sequence
 from functools import partial
 from pathlib import Path
 
 from rich.console import Console
 
 from devnet.arguments import build_parser
+from devnet.bases import offer_bases
 from devnet.chaos.fleet import build_fleet
 from devnet.chaos.run import Load, print_report, run_chaos
 from devnet.competition import choose_period, prepare
@@ -37,7 +38,7 @@ from devnet.separate import separate_evaluators
 from devnet.summary import print_closing, write_summary
 from devnet.up import stay_up
 from zarathustra.chain.contract_releases import NEWEST
-from zarathustra.core.errors import Invalid
+from zarathustra.core.errors import Invalid, ZarathustraError
 from zarathustra.sandbox.support import announce_missing_landlock, find_seccomp_problem
 from zarathustra.sdk.network.config import load_network
 from zarathustra.telemetry.log import configure_logging
@@ -59,6 +60,10 @@ def main() -> int:
         parser.error("`fund` needs an address, and the other commands take none")
     if (arguments.separate_evaluators or arguments.sites or arguments.add_market) and arguments.command != "up":
         parser.error("only `up` takes --separate-evaluators, --sites and --add-market")
+    if (arguments.bases or arguments.max_tflop) and arguments.command != "up":
+        parser.error("only `up` takes --base and --max-tflop")
+    if arguments.max_tflop is not None and arguments.max_tflop < 1:
+        parser.error("--max-tflop must be positive")
     try:
         arguments.load = Load(arguments.contributors, arguments.rate, arguments.seconds)
     except ValueError as error:
@@ -103,7 +108,12 @@ def build_command(arguments: argparse.Namespace, directory: Path, console: Conso
     """Return the coroutine of the chosen command. Its result is the exit status."""
     if arguments.command == "up":
         stay = partial(
-            up, is_separate=arguments.separate_evaluators, site_count=arguments.sites, adds_market=arguments.add_market
+            up,
+            is_separate=arguments.separate_evaluators,
+            site_count=arguments.sites,
+            adds_market=arguments.add_market,
+            bases=arguments.bases,
+            max_tflop=arguments.max_tflop,
         )
         return stay(directory, console, chain_name=arguments.chain, monitoring=arguments.monitoring)
     chain_name = arguments.chain or DEFAULT_CHAIN
@@ -141,7 +151,7 @@ async def demo(directory: Path, console: Console, *, chain_name: str, monitoring
     return 0 if outcomes.is_success else 1
 
 
-async def up(
+async def up(  # noqa: PLR0913  # one keyword for each option
     directory: Path,
     console: Console,
     *,
@@ -150,6 +160,8 @@ async def up(
     is_separate: bool = False,
     site_count: int | None = None,
     adds_market: bool = False,
+    bases: Sequence[str] = (),
+    max_tflop: int | None = None,
 ) -> int:
     """Start or resume a local network, and keep it running until the user stops it."""
     progress = Progress(console)
@@ -167,6 +179,10 @@ async def up(
                 except Invalid as error:  # operators who joined later need a running chain to publish their keys
                     raise ChainError(f"{error.message}. Meanwhile, start the network without --add-market") from error
             devnet.network = load_network(devnet.network_file)
+        try:
+            await offer_bases(devnet, bases, max_tflop)
+        except ZarathustraError as error:
+            raise ProcessError(error.message) from error
         await start_services(devnet, progress, specs(devnet))
         if monitoring:
             progress.say(f"Prometheus: {await start_prometheus(devnet)}")

@@ -38,6 +38,15 @@ def build_parser() -> argparse.ArgumentParser:
     add = parser.add_argument_group("Options of up").add_argument
     add("--separate-evaluators", action="store_true", help="Give each operator its own evaluator service.")
     add("--add-market", action="store_true", help="Give a network of an earlier release this release's market.")
+    add(
+        "--base",
+        dest="bases",
+        action="append",
+        default=[],
+        metavar="NAME",
+        help="Offer this base model for language-model projects: a Hugging Face name or a folder. Can be repeated.",
+    )
+    add("--max-tflop", type=int, metavar="N", help="The most work to score an adapter on a base.")
     add("--sites", type=int, choices=(1, 2, 3), help=f"The number of brokers, stores and gateways. By default {SITES}.")
 
     add = parser.add_argument_group("Options of chaos").add_argument

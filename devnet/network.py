@@ -57,6 +57,7 @@ from zarathustra.formats.architecture import FLOAT32_LARGE, LARGE
 from zarathustra.formats.versions import KNOWN_FORMATS
 from zarathustra.runtime.settings import PREFIX, list_variables
 from zarathustra.sandbox.support import has_landlock
+from zarathustra.scoring.bases import get_base_folder
 from zarathustra.sdk.network.config import PROCESSOR_ENGINES, Network, NetworkFile, save_network
 from zarathustra.signing.ecdsa import compute_address
 from zarathustra.signing.keys import EcdsaSecretKey
@@ -333,6 +334,9 @@ class SpecBuilder:
             "DEPLOYMENT_FILE": str(devnet.directory / "deployment.json"),
             "EVALUATOR_URL": f"tcp:{self._listens['evaluator']}",
             "FORMATS": ",".join(devnet.network.formats),
+            "BASES": ",".join(devnet.network.bases),
+            "MAX_TFLOP": str(devnet.network.max_tflop),
+            "BASES_FOLDER": str(get_base_folder().root or ""),
             "PEER_NETWORKS": "127.0.0.0/8",
             "NODE_API_LISTEN": "127.0.0.1:0",  # a free port, which the service logs
             "LOG_LEVEL": "INFO",
@@ -410,6 +414,8 @@ class SpecBuilder:
             PUBLIC_RELAYER_URLS=",".join(network.relayers),
             PUBLIC_ENGINES=",".join(network.engines),
             PUBLIC_FORMATS=",".join(network.formats),
+            PUBLIC_BASES=",".join(network.bases),
+            PUBLIC_MAX_TFLOP=str(network.max_tflop),
             PUBLIC_TOKENS=",".join(f"{symbol}=0x{address.hex()}" for symbol, address in network.tokens.items()),
         )
 

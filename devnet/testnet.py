@@ -45,6 +45,7 @@ from zarathustra.core.reasons import Reason
 from zarathustra.core.types import SetVersion
 from zarathustra.formats.architecture import EXACT, FLOAT32
 from zarathustra.formats.opt_in import add_standard_formats
+from zarathustra.formats.pinned_base import parse_base_names
 from zarathustra.formats.versions import KNOWN_FORMATS
 from zarathustra.sdk.administration.new_market import has_market_since
 from zarathustra.sdk.administration.private_network import PRESET
@@ -76,8 +77,8 @@ class Parts:
     """The endpoints of the external services, and the number of operators to register.
 
     `bootstrap_servers` is the first site's Kafka, and `other_brokers` are those of further sites. `gateway_urls` is
-    empty, or has one URL for each site. The network file announces `formats`, and `engines` unless that is empty.
-    `market` names the release of the contracts whose market an older network is to get.
+    empty, or has one URL for each site. The network file announces `formats`, `bases`, and `engines` unless that is
+    empty. `market` names the release of the contracts whose market an older network is to get.
     """
 
     rpc_url: str
@@ -91,6 +92,7 @@ class Parts:
     engines: tuple[str, ...] = ()
     formats: tuple[str, ...] = KNOWN_FORMATS
     market: str = ""
+    bases: tuple[str, ...] = ()
 
     @property
     def brokers(self) -> tuple[str, ...]:
@@ -111,6 +113,7 @@ def main() -> int:
     parser.add_argument("--network-config", default="network", help="that release's ConfigMap for the network files")
     parser.add_argument("--engines", type=_split_names, default=(), help="the operators' engines, comma-separated")
     parser.add_argument("--formats", type=_split_names, default=KNOWN_FORMATS, help="their FORMATS; by default, all")
+    parser.add_argument("--bases", default="", help="the base models in their BASES")
     parser.add_argument("--add-market", default="", metavar=NEWEST.name, help="give an older network this market")
     arguments = parser.parse_args()
     first, *others = arguments.bootstrap_servers
@@ -131,6 +134,7 @@ def main() -> int:
     )
     configure_logging("testnet", stream=sys.stdout)
     try:
+        parts = replace(parts, bases=parse_base_names(arguments.bases))
         asyncio.run(run(parts, arguments.directory, arguments.release, network_config=arguments.network_config))
     except Invalid as error:
         sys.exit(str(error))
@@ -211,6 +215,7 @@ async def update_network_files(parts: Parts, directory: Path, cluster: Cluster |
         record=load_record(directory / DEPLOYMENT),
         engines=parts.engines or previous.engines,
         formats=add_standard_formats(parts.formats),
+        bases=parts.bases,
         upload_url=parts.upload_url,
         relayers=(parts.relayer_url,) if parts.relayer_url else (),
     )

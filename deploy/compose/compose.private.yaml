@@ -20,6 +20,7 @@ x-operator: &operator
 services:
   chain:
     extends: {<<: *website, service: relayer-evaluator} # for its lack of privileges
+    depends_on: !reset {}
     command: [services.chain]
     mem_limit: 1g # geth builds a whole response in memory
     env_file: [chain.env]
@@ -28,7 +29,7 @@ services:
       CHAIN_ID: ${CHAIN_ID:?}
       FUNDED_ACCOUNTS: ${FUNDED_ACCOUNTS:?}
     networks: !override {default: {aliases: [private-chain]}, web: {}} # the alias is for Prometheus
-    volumes: ["chain:/var/lib/zarathustra"]
+    volumes: !override ["chain:/var/lib/zarathustra"]
 
   founding: # deploys the contracts and registers the operator; later, it checks them and publishes a new URL
     extends: {<<: *website, service: topics}
@@ -43,7 +44,7 @@ services:
       - --chain-id=${CHAIN_ID}
       - --port=${WEB_PORT}
       - --proxies=${TRUSTED_PROXIES:-}
-    environment: {LARGE: "${LARGE:-}"} # the evaluators read it from .env too
+    environment: {LARGE: "${LARGE:-}", BASES: "${BASES:-}", MAX_TFLOP: "${MAX_TFLOP:-}"} # for the network file
     volumes: ["./public:/run/public:z", "./administrator:/run/administrator:ro,z", "./operator:/run/operator:ro,z"]
 
   # ---- the website
@@ -74,7 +75,9 @@ services:
   portal:
     depends_on: *founded
     environment: {<<: *gateways, PUBLIC_URL: "${URL}"}
-    labels: {large-models: "${LARGE:-}"} # a change restarts the container, which then serves the new network file
+    labels: # a change restarts the container, which then serves the new network file
+      large-models: ${LARGE:-}
+      bases: ${BASES:-} ${MAX_TFLOP:-}
 
   relayer:
     depends_on: *founded
@@ -102,7 +105,7 @@ services:
 
   evaluator:
     extends: {<<: *operator-file, service: evaluator}
-    depends_on: !reset {}
+    depends_on: !override {bases: {condition: service_completed_successfully, required: false}}
     networks: !override [operator-scoring]
 
   performer:
@@ -126,7 +129,7 @@ networks:
     ipam: {config: [{subnet: "${IPV6_SUBNET}"}]}
   operator-scoring: {internal: true}
 
-# All data is below this folder, so a copy of the folder is a backup, and `down --volumes` deletes nothing.
+# All data but the bases is below this folder, so a copy of the folder is a backup, and `down --volumes` deletes nothing.
 volumes:
   broker: {driver: local, driver_opts: {type: none, o: bind, device: ./data/broker}}
   certificates: {driver: local, driver_opts: {type: none, o: bind, device: ./data/certificates}}

@@ -158,11 +158,32 @@ services:
     networks: [web, scoring]
     volumes: [*public, *private, "./relayer:/run/relayer:ro,z", "relayer:/var/lib/zarathustra"]
 
-  relayer-evaluator: # runs untrusted models, so it mounts nothing
+  bases: # runs once, at each `up`: prepares the base models in BASES, because the evaluators have no network
     <<: *own
+    restart: on-failure:3
+    healthcheck: {disable: true}
+    command: [zarathustra.cli, base, add]
+    environment:
+      BASES: ${BASES:-}
+      BASES_FOLDER: /var/lib/zarathustra/bases
+      HF_HOME: /tmp/huggingface
+      HF_ENDPOINT: ${HF_ENDPOINT:-https://huggingface.co}
+      HF_TOKEN: ${HF_TOKEN:-}
+    networks: [web]
+    volumes: ["bases:/var/lib/zarathustra"]
+
+  relayer-evaluator: # runs untrusted models, so it mounts only the public base models
+    <<: *own
+    depends_on: {bases: {condition: service_completed_successfully, required: false}}
     command: [services.evaluator]
-    environment: {HTTP_LISTEN: "0.0.0.0:9100", LARGE: "${LARGE:-}"}
+    environment:
+      HTTP_LISTEN: "0.0.0.0:9100"
+      LARGE: ${LARGE:-}
+      BASES: ${BASES:-}
+      BASES_FOLDER: /var/lib/zarathustra/bases
+      MAX_TFLOP: ${MAX_TFLOP:-}
     networks: [scoring]
+    volumes: ["bases:/var/lib/zarathustra:ro"]
 
   prometheus: # evaluates the alerts, if you add `monitoring` to COMPOSE_PROFILES in .env
     profiles: [monitoring]
@@ -208,6 +229,7 @@ networks:
   scoring: {internal: true}
 
 volumes:
+  bases: # can be downloaded again
   certificates:
   prometheus:
   silences:

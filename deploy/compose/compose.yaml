@@ -49,7 +49,9 @@ x-built: &built {image: {condition: service_completed_successfully}}
 x-evaluator: &evaluator
   <<: *own
   image: ${EVALUATOR_IMAGE:-${RUNTIME_IMAGE:-zarathustra:0.13.0.dev0}}
-  depends_on: *built
+  depends_on:
+    <<: *built
+    bases: {condition: service_completed_successfully, required: false} # other projects need not wait for the Hub
   command: [services.evaluator]
   environment: # never the whole .env: it has secrets, and untrusted models run here
     HTTP_LISTEN: "0.0.0.0:9100"
@@ -59,9 +61,13 @@ x-evaluator: &evaluator
     PEERS: "" # one evaluator; it cannot reach any other
     CUDA: ${CUDA:-}
     LARGE: ${LARGE:-}
+    BASES: ${BASES:-}
+    BASES_FOLDER: /var/lib/zarathustra/bases
+    MAX_TFLOP: ${MAX_TFLOP:-}
     MAX_WAITING: ${MAX_WAITING:-}
     LOG_LEVEL: ${LOG_LEVEL:-}
   networks: [scoring]
+  volumes: ["bases:/var/lib/zarathustra:ro"]
 
 x-kafka: &kafka
   image: apache/kafka:4.3.1
@@ -142,7 +148,7 @@ x-demo-gateway: &demo-gateway
   PUBLIC_LISTEN: "0.0.0.0:9108"
   PEER_NETWORKS: &private 10.0.0.0/8,172.16.0.0/12,192.168.0.0/16,100.64.0.0/10,fc00::/7 # Docker's networks
 x-demo-performer: &demo-performer
-  FORMATS: evaluator/2,evaluator/3,evaluator/4,evaluator/5,evaluator/6,evaluator/7,evaluator/8,evaluator/9,evaluator/10,evaluator/11,evaluator/12,float32,architecture/2,architecture/3,architecture/4,architecture/5
+  FORMATS: evaluator/2,evaluator/3,evaluator/4,evaluator/5,evaluator/6,evaluator/7,evaluator/8,evaluator/9,evaluator/10,evaluator/11,evaluator/12,float32,architecture/2,architecture/3,architecture/4,architecture/5,architecture/6,evaluator/13
   KEEPER_KEY_FILE: /run/operator/development-keeper.json
   KEEPER_KEY_PASSWORD_FILE: /run/operator/development-password
   KEEPER_SWEEP_BLOCKS: "5"
@@ -174,7 +180,8 @@ x-operator: &operator
     topics: {condition: service_completed_successfully, required: false} # with the profile `site`
   volumes: ["${KEYS:-./keys}:/run/zarathustra:ro,z"] # z: lets containers read it under SELinux
 
-x-no-webhook: &no-webhook {ALERT_WEBHOOK_URL: ""} # the env file has this secret, which is for `alert-sender`
+# The env file has these secrets, which are for `alert-sender` and `bases`.
+x-no-webhook: &no-webhook {ALERT_WEBHOOK_URL: "", HF_TOKEN: ""}
 
 x-operator-settings: &operator-settings
   <<: *no-webhook
@@ -200,6 +207,20 @@ services:
     image: ${EVALUATOR_IMAGE:-zarathustra-evaluator:0.13.0.dev0}
     build: {context: ../.., dockerfile: deploy/docker/Dockerfile, target: evaluator}
     command: [zarathustra.cli, --version]
+
+  bases: # downloads, verifies and prepares the base models in BASES, because the evaluators have no network
+    <<: *job
+    profiles: [demo, operator, relayer]
+    depends_on: *built
+    command: [zarathustra.cli, base, add]
+    environment:
+      BASES: ${BASES:-}
+      BASES_FOLDER: /var/lib/zarathustra/bases
+      HF_HOME: /tmp/huggingface
+      HF_ENDPOINT: ${HF_ENDPOINT:-https://huggingface.co}
+      HF_TOKEN: ${HF_TOKEN:-}
+    networks: [default]
+    volumes: ["bases:/var/lib/zarathustra"]
 
   # ---- demo: chain, brokers and stores
 
@@ -279,6 +300,7 @@ services:
       - --ipfs-url=http://127.0.0.1:5001
       - --upload-url=http://127.0.0.1:9108
       - --directory=/var/lib/zarathustra
+      - --bases=${BASES:-}
       - --add-market=${ADD_MARKET:-}
     volumes: ["network:/var/lib/zarathustra"]
 
@@ -542,6 +564,7 @@ networks:
   relayer-scoring: {internal: true}
 
 volumes:
+  bases: # can be downloaded again
   network: # of the demo: deployment, keys, votes
   chain:
   kafka:

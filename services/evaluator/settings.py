@@ -3,6 +3,8 @@
 from dataclasses import dataclass
 from pathlib import Path
 
+from zarathustra.formats.pinned_base import list_setting_problems
+from zarathustra.runtime.network_file import DEFAULT_MAX_TFLOP
 from zarathustra.runtime.settings import setting
 
 
@@ -23,9 +25,22 @@ class Settings:
         "also evaluate `float32-large` and `exact-large` projects: four times as long, up to 3 GiB per worker",
         default=False,
     )
+    bases: tuple[str, ...] = setting(
+        "base models of language-model projects, as the network file lists them, comma-separated", default=()
+    )
+    bases_folder: Path | None = setting(
+        "where `zarathustra base add` has prepared them; only read; by default, the user's cache", default=None
+    )
+    max_tflop: int = setting(
+        "most work to score one adapter on a base; at least `max_tflop` of the network file", default=DEFAULT_MAX_TFLOP
+    )
     allow_no_landlock: bool = setting(
         "on a kernel without Landlock, use seccomp alone; for development only, so Compose and Helm do not offer it",
         default=False,
     )
     max_waiting: int = setting("requests per priority that may wait, in addition to `WORKERS`", default=4)
     log_level: str = setting("minimum log level", default="INFO")
+
+    def list_contradictions(self) -> list[str]:
+        """Return an error message for each base without a commit. Called by `load_settings`."""
+        return list_setting_problems("BASES", self.bases)

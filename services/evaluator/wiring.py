@@ -12,6 +12,7 @@ from pathlib import Path
 
 from aiohttp import web
 
+from services.evaluator.base_watch import BaseWatch
 from services.evaluator.evaluation_queue import Evaluate, EvaluationQueue
 from services.evaluator.handlers import build_cache_routes, build_engines_handler, build_evaluate_handler
 from services.evaluator.lending import Lender, Replica
@@ -23,9 +24,11 @@ from zarathustra.formats.engines import ENGINE_SPECS
 from zarathustra.formats.opt_in import list_used_formats
 from zarathustra.runtime.http import build_app
 from zarathustra.runtime.lifecycle import Runtime, serve
+from zarathustra.runtime.network_file import TFLOP
 from zarathustra.runtime.stopping import pause
 from zarathustra.runtime.version import VERSION
 from zarathustra.sandbox.support import announce_missing_landlock, find_seccomp_problem, find_server_problem
+from zarathustra.scoring.bases import get_base_folder
 from zarathustra.scoring.evaluation import build_jobs, evaluate
 from zarathustra.scoring.float32.native import load_kernels
 from zarathustra.scoring.owner_code.libraries import list_untested_libraries, score_or_abstain
@@ -45,7 +48,12 @@ async def start(settings: Settings, runtime: Runtime, *, scorer_class: type[Scor
     announce_missing_landlock(runtime.log.warning)
     pinned = CUDA_WORKER if settings.cuda else PINNED_WORKER
     scorer = partial(
-        scorer_class, score_seconds=settings.score_seconds, pinned_program=pinned, takes_large=settings.large
+        scorer_class,
+        score_seconds=settings.score_seconds,
+        pinned_program=pinned,
+        takes_large=settings.large,
+        bases=get_base_folder(settings.bases_folder),
+        max_work=settings.max_tflop * TFLOP,
     )
     engines = list_engines(has_gpu=settings.cuda, takes_large=settings.large)
     if (kernels := load_kernels().name) == "numpy":  # far too slow for an operator
@@ -67,12 +75,16 @@ async def start(settings: Settings, runtime: Runtime, *, scorer_class: type[Scor
         pending = runtime.metrics.gauge("pending_requests", "Running and waiting requests.")
         pending.set_function(lambda: queue.pending)
         export_worker_usage(runtime)
+        bases = BaseWatch(get_base_folder(settings.bases_folder), settings.bases, runtime)
         routes = [
             web.post("/evaluate", build_evaluate_handler(queue, peers.forward)),
             *build_cache_routes(queue, peers.forward),
             web.get("/engines", build_engines_handler(engines)),
+            web.get("/bases", bases.on_request),
         ]
         jobs: dict[str, Callable[[], Awaitable[None]]] = {"worker": lambda: keep_workers_running(scorers, runtime)}
+        if settings.bases:
+            jobs["bases"] = bases.run
         if settings.peers:
             lender = Lender(me, queue, scorers)
             routes += lender.build_routes()

@@ -46,6 +46,8 @@ def build_network_file(settings: Settings, record: DeploymentRecord) -> bytes | 
         tokens=settings.tokens,
         relayers=settings.public_relayer_urls,
         is_private=settings.private_network,
+        bases=settings.public_bases,
+        max_tflop=settings.public_max_tflop,
     )
     return dump_network(file).encode()
 

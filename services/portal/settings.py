@@ -9,9 +9,11 @@ from zarathustra.chain.deployments.addresses import parse_address
 from zarathustra.core.formatting.amounts import is_token_symbol
 from zarathustra.core.types import ZERO_ADDRESS, Address
 from zarathustra.formats.engines import CPU, EXACT, FLOAT32
+from zarathustra.formats.pinned_base import list_setting_problems
 from zarathustra.gateways.settings import InternalGatewaySettings
 from zarathustra.runtime.bus_settings import BusSettings
 from zarathustra.runtime.denylist import DenylistSettings
+from zarathustra.runtime.network_file import DEFAULT_MAX_TFLOP
 from zarathustra.runtime.settings import Secret, setting
 
 
@@ -55,6 +57,10 @@ class Settings(InternalGatewaySettings, DenylistSettings, BusSettings):
         default=(FLOAT32, EXACT, CPU),
     )
     public_formats: tuple[str, ...] = setting("newly enabled formats, for the network file", default=())
+    public_bases: tuple[str, ...] = setting("base models that all operators hold, for the network file", default=())
+    public_max_tflop: int = setting(
+        "most work to score an adapter on one of them, for the network file", default=DEFAULT_MAX_TFLOP
+    )
     public_tokens: tuple[str, ...] = setting(
         "ERC-20 tokens for the network file, such as `USDC=0x…`; no other token is shown with their symbols", default=()
     )
@@ -83,12 +89,14 @@ class Settings(InternalGatewaySettings, DenylistSettings, BusSettings):
         return {symbol.strip(): parse_address(address.strip()) for symbol, _, address in pairs}
 
     def list_contradictions(self) -> list[str]:
-        """Return an error message if a token or range is malformed, or the two lists of relayers do not match."""
+        """Return an error message if a token, range or base is malformed, or the two lists of relayers do not match."""
         try:
             for text in self.peer_networks:
                 ip_network(text)
         except ValueError as error:
             return [f"PEER_NETWORKS needs ranges such as 10.0.0.0/8: {error}"]
+        if problems := list_setting_problems("PUBLIC_BASES", self.public_bases):
+            return problems
         if self.relayer_urls and not self.network_file and len(self.relayer_urls) != len(self.public_relayer_urls):
             return ["RELAYER_URLS must have one URL for each of PUBLIC_RELAYER_URLS"]
         with suppress(ValueError):

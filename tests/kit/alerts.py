@@ -92,6 +92,9 @@ HISTORIES: Mapping[str, History] = {
     "KafkaDown": History(NO_KAFKA, NO_RPC),
     "KafkaDown at the start": History(wait("start", "bus_unreachable"), wait("start", "starting")),
     "EvaluatorDown": History(wait("evaluator", "evaluator_unreachable"), NO_KAFKA),
+    "BaseMissing": History(
+        {"zarathustra_evaluator_missing_bases": "1x90"}, {"zarathustra_evaluator_missing_bases": "0x70 1x20"}
+    ),
     "StoreDown": History(wait("store", "unavailable"), NO_KAFKA),
     "RpcDown": History(NO_RPC, wait("chain", "stale_head")),
     "RpcDown late": History(NO_RPC, LATE),

@@ -42,6 +42,7 @@ from zarathustra.formats.versions import (
     EVALUATOR_9,
     EVALUATOR_11,
 )
+from zarathustra.runtime.network_file import DEFAULT_MAX_TFLOP
 from zarathustra.sdk.network import config as network
 from zarathustra.sdk.submissions import tickets
 
@@ -587,6 +588,17 @@ def build_network() -> Schema:
                 "type": "array",
                 "items": {"type": "string", "minLength": 1},
                 "description": "the formats that the operators have enabled; the standard ones need no listing",
+            },
+            "bases": {
+                "type": "array",
+                "items": {"type": "string", "pattern": "^[^@]+@([0-9a-f]{40}|[0-9a-f]{64})$"},
+                "description": "the base models that every operator holds, as `zarathustra base add` prints them",
+            },
+            "max_tflop": {
+                "type": "integer",
+                "minimum": 1,
+                "default": DEFAULT_MAX_TFLOP,
+                "description": "the most work that scoring one adapter on such a base may take",
             },
             "upload_url": url | {"description": "a shared upload service, for operators without a gateway"},
             "tokens": {

@@ -10,9 +10,10 @@ from zarathustra.core.outcomes import Code
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Cid
 from zarathustra.formats.opt_in import list_used_formats
+from zarathustra.formats.time_limits import compute_time_factor
 from zarathustra.formats.versions import KNOWN_FORMATS
 from zarathustra.operator.priority import get_priority
-from zarathustra.system.http_client import HttpClient, HttpError, Response, Timeouts
+from zarathustra.system.http_client import HttpClient, HttpError, Options, Response, Timeouts
 from zarathustra.system.retry_after import parse_retry_after
 from zarathustra.wire.evaluator import (
     CACHED_EVALUATE_PATH,
@@ -30,7 +31,7 @@ from zarathustra.wire.evaluator import (
 CHUNK_BYTES = 1 << 18
 MAX_WAIT_SECONDS = 60  # cap on Retry-After; waiting longer would miss the attempt
 _NUMBER = re.compile("[0-9]{1,6}")
-DEFAULT_TIMEOUT_SECONDS = 1800.0  # a full queue in which every evaluation takes its whole time limit
+DEFAULT_TIMEOUT_SECONDS = 1800.0  # the time limits of two standard models; it grows with a project's budget
 
 
 class Reply(Response):
@@ -49,6 +50,7 @@ class EvaluatorClient:
     def __init__(self, address: str, *, timeout_seconds: float = DEFAULT_TIMEOUT_SECONDS) -> None:
         self._base, socket_path = _parse_address(address)
         self._http = HttpClient(Timeouts(total=timeout_seconds, connect=5), guard=None, socket_path=socket_path)
+        self._timeout_seconds = timeout_seconds
         self.workers = 2  # concurrent requests per priority, until the service reports its capacity
 
     async def __aenter__(self) -> "EvaluatorClient":
@@ -88,12 +90,13 @@ class EvaluatorClient:
         request = replace(request, formats=request.formats or KNOWN_FORMATS)
         url, body = self._base + path, encode_request_pieces(request)
         headers = {PRIORITY_HEADER: str(get_priority().value)}
+        seconds = self._timeout_seconds * compute_time_factor(request.architecture)
         try:
-            reply = await post(self._http, url, body, headers=headers)
+            reply = await post(self._http, url, body, headers=headers, seconds=seconds)
         except Retry as error:
             if not (isinstance(error.__cause__, HttpError) and error.__cause__.is_dropped):
                 raise
-            reply = await post(self._http, url, body, headers=headers)  # another replica may answer
+            reply = await post(self._http, url, body, headers=headers, seconds=seconds)  # another replica may answer
         self.workers = max(1, _parse_number(reply, SLOTS_HEADER, default=self.workers))
         return reply
 
@@ -104,6 +107,10 @@ class EvaluatorClient:
     async def fetch_engines(self) -> frozenset[str]:
         """Return the engines that the evaluator service supports. Raises Retry(EVALUATOR_UNREACHABLE)."""
         return frozenset((await self._get("/engines")).decode().split())
+
+    async def fetch_bases(self) -> frozenset[str]:
+        """Return the names of the base models that the service can use. Raises Retry(EVALUATOR_UNREACHABLE)."""
+        return frozenset((await self._get("/bases")).decode().split())
 
     async def _get(self, path: str) -> bytes:
         try:
@@ -137,11 +144,17 @@ async def post(
     *,
     headers: Mapping[str, str] | None = None,
     max_bytes: int = MAX_RESULT_BYTES,
+    seconds: float = 0.0,
 ) -> Reply:
-    """Post a body, given in pieces, to an evaluator. Raises Retry(EVALUATOR_UNREACHABLE)."""
-    headers = {**(headers or {}), "Content-Length": str(sum(map(len, body)))}
+    """Post a body, given in pieces, to an evaluator, within `seconds` or the client's own limit.
+
+    Raises Retry(EVALUATOR_UNREACHABLE).
+    """
+    options = Options(headers={**(headers or {}), "Content-Length": str(sum(map(len, body)))}, body=_send_pieces(body))
+    if seconds:
+        options["seconds"] = seconds
     try:
-        response = await http.request("POST", url, body=_send_pieces(body), headers=headers, max_bytes=max_bytes)
+        response = await http.request("POST", url, max_bytes=max_bytes, **options)
     except HttpError as error:
         message = "evaluator's response is too long" if error.is_too_large else "ask evaluator"
         raise Retry(Reason.EVALUATOR_UNREACHABLE, message, error=str(error)) from error

@@ -48,6 +48,7 @@ IPFS_NAMES: Final = ("ipfs_api_url", "ipfs_gateway_urls")  # without Gateways, a
 DEVELOPMENT_CHAINS: Final = frozenset({31_337, 1_337})  # the default ids of anvil and `geth --dev`
 DEFAULT_ENGINES: Final = (CPU,)  # for a file that lists none, as 0.1.0 wrote it
 PROCESSOR_ENGINES: Final = (FLOAT32, EXACT)  # every operator runs these, and a new network lists no others
+TFLOP: Final = 10**12
 DEFAULT_MAX_TFLOP: Final = 48  # as for the engine `float32-large`
 _API_KEY: Final = re.compile(r"[\w-]{20,}")  # providers' keys have 21 to 64 characters
 _KEY_IN_HOST: Final = re.compile(r"[0-9a-f]{32}")
@@ -73,7 +74,7 @@ class Network:
     @property
     def max_work(self) -> int:
         """The budget for scoring one adapter on a base model, in floating-point operations."""
-        return self.max_tflop * 10**12
+        return self.max_tflop * TFLOP
 
     @property
     def required_formats(self) -> tuple[str, ...]:

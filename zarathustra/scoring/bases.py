@@ -2,7 +2,7 @@
 
     <root>/<digest of the pinned files>/
         config.json, tokenizer.json, …      the base's small files, unchanged
-        …                                   its weights, as the decoder maps them
+        weights.prepared                    its weights, as the decoder maps them
         manifest.json                       the base's origins, the layout's version, and the SHA-256 of each file here
 
 `zarathustra.sdk.bases` downloads and prepares a base. A missing or damaged one is this machine's problem, and says
@@ -22,11 +22,11 @@ from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.reasons import Reason
 from zarathustra.formats.pinned_base import PinnedBase, parse_pinned_base
 from zarathustra.formats.strict_json import encode_document, expect_list, expect_object, parse_object
+from zarathustra.scoring.decoder.base import LAYOUT
 from zarathustra.system.cache_folder import find_cache_folder
 
 MANIFEST: Final = "manifest.json"
 MAX_MANIFEST_BYTES: Final = 1 << 20
-LAYOUT: Final = 1
 
 
 @dataclass(frozen=True)

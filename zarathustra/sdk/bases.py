@@ -4,6 +4,7 @@ Only safetensors files, JSON files, the chat template and the card's licence are
 `huggingface_hub` draws the progress of downloads, and takes a mirror and a token from HF_ENDPOINT and HF_TOKEN.
 """
 
+import asyncio
 import shutil
 from collections.abc import Sequence
 from dataclasses import replace
@@ -12,6 +13,9 @@ from typing import Final
 
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.reasons import Reason
+from zarathustra.files.reading import read_file
+from zarathustra.formats.decoder.config import MAX_CONFIG_BYTES, parse_config
+from zarathustra.formats.language_model import find_pinned_model
 from zarathustra.formats.pinned_base import (
     CONFIG,
     OPTIONAL_FILES,
@@ -23,9 +27,10 @@ from zarathustra.formats.pinned_base import (
     is_weights_file,
     list_missing_files,
 )
-from zarathustra.scoring.bases import LAYOUT, MANIFEST, BaseFolder, Manifest, get_base_folder, hash_file, read_manifest
+from zarathustra.scoring.bases import MANIFEST, BaseFolder, Manifest, get_base_folder, hash_file, read_manifest
+from zarathustra.scoring.decoder.base import LAYOUT, prepare_weights
 from zarathustra.system.atomic_files import SHARED, lock_folder, replace_file
-from zarathustra.telemetry.status_line import report_step, reporting_progress
+from zarathustra.telemetry.status_line import report_step, reporting_progress, show_detail
 
 CARD: Final = "README.md"
 SMALL_FILES: Final = (*REQUIRED_FILES, *OPTIONAL_FILES)
@@ -122,6 +127,12 @@ def prepare_base(base: PinnedBase, source: Path | None = None, folder: BaseFolde
         return _record_origin(base, folder.open(base))
 
 
+async def prepare_pinned_base(architecture: bytes) -> None:
+    """Make the base that an architecture names ready for scoring on this machine, if it names one."""
+    if model := find_pinned_model(architecture):
+        await asyncio.to_thread(prepare_base, model.base)
+
+
 def verify_files(base: PinnedBase, folder: Path) -> None:
     """Raise Invalid(BASE_UNAVAILABLE) unless a folder has the pinned files."""
     with reporting_progress(f"verifying {base.repository}"):
@@ -138,8 +149,9 @@ def _write_prepared(base: PinnedBase, source: Path, root: Path) -> None:
     shutil.rmtree(draft, ignore_errors=True)  # of a process that was killed
     draft.mkdir()
     try:
-        for name in base.files:
+        for name in base.files.keys() & SMALL_FILES:
             shutil.copyfile(source / name, draft / name)
+        prepare_weights(source, draft, lambda done, total: show_detail(f"{100 * done // total}%"))
         checksums = {path.name: hash_file(path) for path in sorted(draft.iterdir())}
         (draft / MANIFEST).write_bytes(Manifest((base,), LAYOUT, checksums).encode())
         shutil.rmtree(target, ignore_errors=True)
@@ -165,6 +177,7 @@ def _describe_local_base(name: str) -> Invalid:
 def _validate_config(folder: Path) -> None:
     if not (folder / CONFIG).is_file():
         raise Invalid(Reason.BAD_ARGUMENT, f"the base model has no {CONFIG}. For a peft adapter, name its base instead")
+    parse_config(read_file(folder / CONFIG, max_bytes=MAX_CONFIG_BYTES))
 
 
 def _list_model_files(folder: Path) -> list[Path]:

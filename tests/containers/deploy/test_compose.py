@@ -28,7 +28,7 @@ from zarathustra.sdk.network.config import load_network
 from zarathustra.sdk.network.polling import wait_for_project_open
 
 PROMETHEUS_URL = "http://127.0.0.1:9090"
-JOBS = {"image", "founding", "contributor"}
+JOBS = {"image", "bases", "founding", "contributor"}
 AUDIT = (
     "devnet.audit",
     "--rpc-url=http://chain:8545",

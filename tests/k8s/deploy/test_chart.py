@@ -55,6 +55,24 @@ def rendered() -> dict[str, list[Object]]:
     return {name: render(*values) for name, values in CASES.items()}
 
 
+def test_evaluator_reads_the_disk_that_the_job_fills_on_the_same_node(rendered: dict[str, list[Object]]) -> None:
+    objects = rendered["bases"]
+    (claim,) = (one["metadata"]["name"] for one in objects if one["kind"] == "PersistentVolumeClaim")
+    pods = [one["spec"]["template"] for one in objects if one["kind"] in ("Job", "Deployment", "StatefulSet")]
+    users = {
+        pod["spec"]["containers"][0]["name"]: pod for pod in pods if claim in json.dumps(pod["spec"].get("volumes"))
+    }
+    assert users.keys() == {"bases", "evaluator"}
+    for name, pod in users.items():
+        (container,) = pod["spec"]["containers"]
+        environment = {variable["name"]: variable.get("value") for variable in container["env"]}
+        (mount,) = (one for one in container["volumeMounts"] if one["mountPath"] == environment["BASES_FOLDER"])
+        (term,) = pod["spec"]["affinity"]["podAffinity"]["requiredDuringSchedulingIgnoredDuringExecution"]
+        assert environment["BASES"].startswith("HuggingFaceTB/")
+        assert mount.get("readOnly", False) == (name == "evaluator")
+        assert term["labelSelector"]["matchLabels"].items() <= pod["metadata"]["labels"].items()
+
+
 def test_strict_helm_lint_passes() -> None:
     assert "0 chart(s) failed" in run_helm("lint", "--strict", CHART, f"--values={TESTNET}")
 

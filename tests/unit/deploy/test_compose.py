@@ -27,7 +27,7 @@ COMPOSE = ROOT / "deploy" / "compose"
 CONTAINERS: dict[str, Any] = yaml.safe_load((COMPOSE / "compose.yaml").read_text())["services"]
 DEMO: dict[str, Any] = yaml.safe_load((ROOT / "compose.yaml").read_text().replace("!reset ", ""))
 WEBSITE: dict[str, Any] = yaml.safe_load((COMPOSE / "compose.website.yaml").read_text())["services"]
-JOBS = {"image", "torch-image", "founding", "topics"}
+JOBS = {"image", "torch-image", "founding", "topics", "bases"}
 BROKERS = ("kafka", "kafka-2", "kafka-3", "broker")
 SITE_SERVICES = ("performer", "validator", "aggregator", "gateway")
 OWN = {  # container → service
@@ -67,6 +67,7 @@ def test_every_container_variable_is_a_known_setting() -> None:
         "TMPDIR",
         "SERVICE_URLS",
         "ALERT_WEBHOOK_URL",  # only to blank it
+        "HF_TOKEN",  # likewise
     }
 
 
@@ -76,6 +77,17 @@ def test_every_container_is_unprivileged(container: str) -> None:
     assert settings["read_only"]
     assert settings["cap_drop"] == ["ALL"]
     assert settings["security_opt"] == ["no-new-privileges:true"]
+
+
+def test_evaluators_read_the_bases_that_the_job_prepares() -> None:
+    for containers in (CONTAINERS, WEBSITE):
+        job = containers["bases"]
+        (mount,) = job["volumes"]
+        for evaluator in (one for name, one in containers.items() if name.endswith("evaluator")):
+            assert evaluator["volumes"] == [f"{mount}:ro"]
+            assert all(evaluator["environment"][name] == job["environment"][name] for name in ("BASES", "BASES_FOLDER"))
+            assert "HF_TOKEN" not in evaluator["environment"]
+            assert evaluator["depends_on"]["bases"]["required"] is False  # an outage of the Hub stops no other project
 
 
 def test_containers_restart_after_a_reboot() -> None:
@@ -188,7 +200,7 @@ def test_gateway_mounts_no_key_and_publishes_only_its_public_port() -> None:
 def test_operator_profile_alone_starts_no_broker_store_or_gateway() -> None:
     """Released env files select only this profile, and name a shared Kafka cluster."""
     started = {name for name, one in CONTAINERS.items() if "operator" in one["profiles"]}
-    assert started == {"image", "evaluator", "performer", "validator", "aggregator"}
+    assert started == {"image", "bases", "evaluator", "performer", "validator", "aggregator"}
 
 
 @pytest.mark.parametrize("setting", SITE_ADDRESSES)

@@ -23,7 +23,9 @@ _ADDRESS: Final = re.compile(r"(?:(https?)://)?((?:[a-z0-9][a-z0-9-]*\.)*[a-z0-9
 _NOT_IN_PUBLIC_DNS: Final = re.compile(r"[^.]+|.*\.(\d+|local|lan|internal|home|corp|arpa)")
 MAX_PORT: Final = 65_535
 # A container would reach the service with this name, instead of the server.
-SERVICE_NAMES: Final = frozenset({*start.SERVICES, "broker", "relayer-evaluator", "prometheus", "alert-sender"})
+SERVICE_NAMES: Final = frozenset(
+    {*start.SERVICES, "bases", "broker", "relayer-evaluator", "prometheus", "alert-sender"}
+)
 
 
 def address_options[Command: Callable[..., Any]](command: Command) -> Command:

@@ -25,11 +25,14 @@ from zarathustra.core.errors import Invalid
 from zarathustra.core.formatting.amounts import format_ether
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Address, Wei
+from zarathustra.formats.pinned_base import parse_base_names
+from zarathustra.runtime.network_file import DEFAULT_MAX_TFLOP
 from zarathustra.runtime.version import VERSION
 from zarathustra.sdk.administration.new_market import has_market_since
 from zarathustra.sdk.administration.private_chain import (
     add_market,
     admit_account,
+    announce_bases,
     announce_large_models,
     bootstrap_network,
 )
@@ -67,7 +70,20 @@ def create_private(address: ServerAddress, parameters: Path | None, image: str, 
 @click.option("--port", type=int, help="The port that Docker publishes.")
 @click.option("--proxies", default="", help="The reverse proxies in front of the server, if any.")
 @click.option("--large", type=bool, envvar="LARGE", help="Whether to announce the engine for large models.")
-def bootstrap(folder: Path, url: str, chain_id: int, port: int | None, proxies: str, large: bool | None) -> None:
+@click.option("--bases", envvar="BASES", default="", help="The base models to announce.")
+@click.option(
+    "--max-tflop", type=click.IntRange(min=1), envvar="MAX_TFLOP", default=DEFAULT_MAX_TFLOP, help="Their budget."
+)
+def bootstrap(
+    folder: Path,
+    url: str,
+    chain_id: int,
+    port: int | None,
+    proxies: str,
+    large: bool | None,
+    bases: str,
+    max_tflop: int,
+) -> None:
     """Deploy the contracts of the private network in FOLDER. `docker compose up` runs this for you."""
     is_unpublished = port is not None and not proxies and URL(url).port != port
     if is_unpublished or url.endswith("/"):  # somebody has edited .env
@@ -79,6 +95,7 @@ def bootstrap(folder: Path, url: str, chain_id: int, port: int | None, proxies: 
     asyncio.run(bootstrap_network(PrivateFolder(folder), url, rpc_url=CHAIN_URL, chain_id=chain_id, on_step=on_step))
     if large is not None:
         announce_large_models(PrivateFolder(folder), is_enabled=large)
+    announce_bases(PrivateFolder(folder), parse_base_names(bases), max_tflop)
     click.echo(f"The contracts of {url} are ready.")
 
 

@@ -51,6 +51,7 @@ MAX_AHEAD_SECONDS: Final = 120  # deadlines count blocks; only logins and TLS ce
 MIN_FREE_BYTES: Final = 1 << 30  # room for years of votes, and the aggregator's table
 MAX_KEYLESS_BLOCKS: Final = 300  # as for the alert WinnerKeyMissing; 100 keepers take 200 blocks for their turns
 ANSWER_SECONDS: Final = 10.0
+BASES_SECONDS: Final = 300.0  # an evaluator that has just started first hashes their files
 GAS_PER_TASK: Final = {"signing": CERTIFICATE, "keeper": KEEPER_CALL}  # in the order of `KeyFolder.gas_accounts`
 RECENTLY: Final = f"in the last {LOOKBACK_BLOCKS:,} blocks"
 PRIVATE: Final = "not checked, because PEER_NETWORKS is set"
@@ -106,6 +107,7 @@ class Setup:
     has_gateway: bool = False
     has_private_peers: bool = False  # as on a test network; this command connects only to public addresses
     service_urls: tuple[str, ...] = ()
+    bases: tuple[str, ...] = ()
 
     @property
     def store_url(self) -> str:
@@ -412,6 +414,17 @@ def _explain_missing_engine(name: str, offered: Set[str]) -> tuple[Reason, str]:
     return Reason.BAD_FORMAT, "a newer release"
 
 
+async def check_bases(setup: Setup) -> str:
+    needed = tuple(dict.fromkeys((*setup.network.bases, *setup.bases)))
+    if not needed:
+        return "none needed"
+    async with EvaluatorClient(setup.evaluator_url, timeout_seconds=BASES_SECONDS) as evaluator:
+        ready = await evaluator.fetch_bases()
+    if missing := [name for name in needed if name not in ready]:
+        raise Invalid(Reason.BASE_UNAVAILABLE, f"the evaluator lacks {' and '.join(missing)}, or has a damaged copy")
+    return ", ".join(name.partition("@")[0] for name in needed)
+
+
 async def check_formats(setup: Setup) -> str:
     required = setup.network.network.required_formats
     if missing := [name for name in required if name not in (setup.formats or KNOWN_FORMATS)]:
@@ -488,6 +501,7 @@ CHECKS: Final = (
     Check(
         "evaluator", check_evaluator, "Start or reconfigure the evaluator service, or pass its address in --evaluator."
     ),
+    Check("bases", check_bases, "See docs/guides/runbooks.md#basemissing.", (Reason.BASE_UNAVAILABLE,)),
     Check("formats", check_formats, "Set it for the performer and for this command, once all operators have upgraded."),
     Check("disk", check_disk, "Free some space, or move the folder."),
     Check("services", check_services, "If a problem has a code, `zarathustra reason CODE` explains it."),

@@ -28,6 +28,7 @@ class DoctorSettings(BusSettings):
     """The services' settings that the checks read, parsed as the services parse them."""
 
     formats: tuple[str, ...] = setting("as for the performer", default=())
+    bases: tuple[str, ...] = setting("as for the evaluator", default=())
     ipfs_api_url: str = setting("the operator's own store, if the network file names none", default="")
     gateway_url: str = setting("as for the performer; unset on a shared cluster", default="")
     service_urls: tuple[str, ...] = setting("private ports of the services to check, besides the gateway", default=())
@@ -89,6 +90,7 @@ def doctor(network: NetworkFile, folder: Path, evaluator: str, skip: tuple[str, 
                 has_gateway=bool(settings.gateway_url),
                 has_private_peers=bool(settings.peer_networks),
                 service_urls=tuple(dict.fromkeys(filter(None, (*settings.service_urls, settings.gateway_url)))),
+                bases=settings.bases,
             )
             return await run_checks([check for check in CHECKS if check.name not in skip], setup)
 

@@ -142,6 +142,8 @@ def export_env(network: NetworkFile, folder: Path, kafka: str, as_json: bool) ->
     if not network.ipfs_api_url:
         del settings["IPFS_API_URL"]
     settings["FORMATS"] = ",".join(add_standard_formats(network.formats))
+    if network.bases:
+        settings |= {"BASES": ",".join(network.bases), "MAX_TFLOP": str(network.max_tflop)}
     if keys.keeper_file.exists():
         settings |= {"KEEPER_KEY_FILE": str(keys.keeper_file), "KEEPER_KEY_PASSWORD_FILE": str(keys.password_file)}
     if as_json:

@@ -97,6 +97,14 @@ def announce_large_models(folder: PrivateFolder, *, is_enabled: bool) -> None:
         replace_file(folder.network_file, dump_network(file).encode(), mode=SHARED)
 
 
+def announce_bases(folder: PrivateFolder, bases: tuple[str, ...], max_tflop: int) -> None:
+    """Write the base models, and the budget for scoring on them, into the network file."""
+    file = load_network_file(folder.network_file)
+    announced = replace(file, bases=bases, max_tflop=max_tflop)
+    if announced != file:
+        replace_file(folder.network_file, dump_network(announced).encode(), mode=SHARED)
+
+
 def move_network_file(file: NetworkFile, url: str) -> NetworkFile:
     """Replace the server's own URLs, and keep everything that its administrator has added to the file."""
     old = next((one.removesuffix(RPC_PATH) for one in file.rpc_urls if one.endswith(RPC_PATH)), url)

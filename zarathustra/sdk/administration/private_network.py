@@ -200,6 +200,7 @@ class PrivateFolder(WebsiteFolder):
             "RUNTIME_IMAGE": image,
             "ALLOWED_RANGES": "",
             "LARGE": "false",
+            "BASES": "",
             "RUNBOOKS_URL": "",
             **list_ipv6_variables(chain_id),
             "PEER_NETWORKS": PRIVATE_RANGES,

@@ -67,6 +67,8 @@ def build_settings(network: NetworkFile, bus: BusAccess | None, overrides: Mappi
         "IPFS_GATEWAY_URLS": ",".join(network.ipfs_gateway_urls),
         "FORMATS": ",".join(add_standard_formats(network.formats)),
         "LARGE": "true" if any(engine.is_large for engine in list_known_engines(network.engines)) else "",
+        "BASES": ",".join(network.bases),
+        "MAX_TFLOP": network.max_tflop if network.bases else "",
         "PEER_NETWORKS": PRIVATE_RANGES if network.is_private else "",
         **(_list_kafka_settings(bus) if bus else {}),
         **overrides,

@@ -155,6 +155,11 @@ services:
 # As a service does, it takes `storageClassName`, `existingClaim`, `podAnnotations`, `initContainers` and `extra…`.
 kafka: {enabled: false, image: "apache/kafka:4.3.1", size: 10Gi, resources: {}}
 
+# The disk for the base models in `settings.BASES`, which a Job downloads: {size: 40Gi, accessMode: ReadWriteOnce,
+# storageClassName: ""}. Such a disk keeps all evaluators on one node, and ReadWriteMany lifts that. The Job takes
+# HF_TOKEN, HF_ENDPOINT or a proxy from `extraEnv`.
+baseDisk: {}
+
 storageClassName: "" # of all disks without their own; empty: the cluster's default
 terminationGracePeriodSeconds: 30 # a service drains for 8 seconds
 

@@ -38,6 +38,19 @@ def test_network_file_engines_default_to_cpu(tmp_path: Path) -> None:
             load_network_file(path)
 
 
+def test_bases_and_their_budget_are_optional(tmp_path: Path) -> None:
+    path, file = tmp_path / "network.json", NetworkFile(("http://node",), "http://a", build_record())
+    document, name = json.loads(dump_network(file)), f"acme/tiny@{'c' * 40}"
+    assert not {"bases", "max_tflop"} & document.keys()
+    save_network(replace(file, bases=(name,), max_tflop=500), path)
+    network = load_network_file(path).network
+    assert (network.bases, network.max_work) == ((name,), 500 * 10**12)
+    for key, wrong in (("bases", ["acme/tiny"]), ("bases", name), ("max_tflop", 0), ("max_tflop", "48")):
+        path.write_text(json.dumps(document | {key: wrong}))
+        with pytest.raises(Invalid, match=f"{key} is not a"):
+            load_network_file(path)
+
+
 def test_formats_and_upload_url_are_optional(tmp_path: Path) -> None:
     path, file = tmp_path / "network.json", NetworkFile(("http://node",), "http://a", build_record())
     assert not {"formats", "upload_url"} & json.loads(dump_network(file)).keys()

@@ -215,6 +215,14 @@ groups:
           summary: "services cannot use the evaluator"
           runbook: docs/guides/runbooks.md#evaluatordown
           runbook_url: "{{ with $externalLabels.runbooks }}{{ . }}#evaluatordown{{ end }}"
+      - alert: BaseMissing
+        expr: zarathustra_evaluator_missing_bases > 0
+        for: 30m # a new base is still being downloaded
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} lacks {{ $value }} base models, and abstains on their projects"
+          runbook: docs/guides/runbooks.md#basemissing
+          runbook_url: "{{ with $externalLabels.runbooks }}{{ . }}#basemissing{{ end }}"
       - alert: StoreDown
         expr: count by (namespace, site) ({__name__=~"zarathustra_.+_waiting_for", dependency="store"})
         for: 5m

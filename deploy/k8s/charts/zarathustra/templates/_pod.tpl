@@ -66,8 +66,14 @@ containers:
       {{- if $spec.disk }}
       - {name: disk, mountPath: /var/lib/zarathustra}
       {{- end }}
+      {{- if $spec.hasBases }}
+      - {name: bases, mountPath: /var/lib/bases, readOnly: true}
+      {{- end }}
 volumes:
   - {name: tmp, emptyDir: {}}
+  {{- if $spec.hasBases }}
+  - {name: bases, persistentVolumeClaim: {claimName: {{ include "zarathustra.name" (dict "root" .root "name" "bases") }}}}
+  {{- end }}
   {{- include "zarathustra.existingDisk" $spec.disk | nindent 2 }}
   {{- if $sources }}
   {{- include "zarathustra.fileVolumes" $sources | nindent 2 }}

@@ -28,6 +28,9 @@ From values to workloads:
   {{- if and $root.Values.testnet.enabled (eq $service "performer") -}}
     {{- $_ := mustMergeOverwrite $spec (dict "settings" (include "zarathustra.enabledFormats" $root | fromJson)) -}}
   {{- end -}}
+  {{- if and $root.Values.settings.BASES (eq $service "evaluator") -}}
+    {{- include "zarathustra.mountBases" (dict "root" $root "spec" $spec) -}}
+  {{- end -}}
   {{- if $spec.enabled -}}
     {{- $operators := ternary $running (dict "" dict) $spec.perOperator -}}
     {{- range $operator, $keys := $operators -}}

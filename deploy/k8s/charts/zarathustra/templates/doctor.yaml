@@ -40,6 +40,9 @@ containers:
     args: [zarathustra.cli, operator, doctor, /run/zarathustra, --skip=disk]
     env: {{- include "zarathustra.environment" . | trim | nindent 6 }}
       - {name: NETWORK_ENGINES, value: {{ $root.Values.engines | default list | join "," | quote }}}
+      {{- with $root.Values.settings.BASES }}
+      - {name: BASES, value: {{ tpl . $root | quote }}}
+      {{- end }}
       - {name: SERVICE_URLS, value: {{ join "," $urls | quote }}}
       {{- if kindIs "string" $root.Values.settings.PEER_NETWORKS }}
       - {name: PEER_NETWORKS, value: {{ $root.Values.settings.PEER_NETWORKS | quote }}}

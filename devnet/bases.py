@@ -1,0 +1,23 @@
+"""The base models of a local network. Its evaluators share the user's cache of bases with the user's dry runs."""
+
+import asyncio
+from collections.abc import Sequence
+from dataclasses import replace
+
+from devnet.network import Devnet
+from zarathustra.scoring.bases import get_base_folder
+from zarathustra.sdk.bases import add_base
+from zarathustra.sdk.network.config import load_network_file, save_network
+
+
+async def offer_bases(devnet: Devnet, names: Sequence[str], max_tflop: int | None = None) -> None:
+    """Prepare bases and add them to the network file, before the services start.
+
+    A resumed network keeps its earlier bases, because their projects may still run.
+    """
+    file = load_network_file(devnet.network_file)
+    bases = [await asyncio.to_thread(add_base, name, get_base_folder()) for name in (*file.bases, *names)]
+    listed = tuple(dict.fromkeys(base.name for base in bases))
+    file = replace(file, bases=listed, max_tflop=max_tflop or file.max_tflop)
+    save_network(file, devnet.network_file)
+    devnet.network = file.network

@@ -69,24 +69,32 @@ INLINE void store_sums(float *y, Halves halves, Precision precision, bool is_las
     *(Strip *)y = is_last ? (__builtin_elementwise_abs(sums) < TINY ? (Strip)0 : sums) : sums;
 }
 
+// Adds one term to the sums. The rows' factors lie LANES apart.
+INLINE void add_term(Halves sums[TILE_ROWS], int height, const float *x, Halves weight) {
+    UNROLL for (int row = 0; row < height; row++) {
+        Half factor = x[(Size)row * LANES];
+        sums[row].first = __builtin_elementwise_fma(factor, weight.first, sums[row].first);
+        sums[row].second = __builtin_elementwise_fma(factor, weight.second, sums[row].second);
+    }
+}
+
 INLINE void multiply_rows(int height, Precision precision, const Tile *tile) {
     Halves sums[TILE_ROWS];
     UNROLL for (int row = 0; row < height; row++) sums[row] =
         load_sums(tile->start + row * tile->start_step, precision);
     const float *x = tile->x;
     const char *weights = tile->weights, *prefetched = tile->prefetched;
-    for (Size left = tile->terms; left > 0; left -= LANES, x += (Size)(height - 1) * LANES) {
-        SCALAR for (const float *end = x + min(LANES, left); x < end; x++) {
-            Halves weight = widen(weights, precision);
+    const Size term_bytes = PANEL * measure_weight(precision);
+    Size left = tile->terms;
+    for (; left >= LANES; left -= LANES, x += (Size)height * LANES) {
+#pragma clang loop unroll_count(4)
+        for (Size term = 0; term < LANES; term++, weights += term_bytes, prefetched += tile->prefetch_step) {
             __builtin_prefetch(prefetched, 0, 2);
-            weights += PANEL * measure_weight(precision), prefetched += tile->prefetch_step;
-            UNROLL for (int row = 0; row < height; row++) {
-                Half factor = x[(Size)row * LANES];
-                sums[row].first = __builtin_elementwise_fma(factor, weight.first, sums[row].first);
-                sums[row].second = __builtin_elementwise_fma(factor, weight.second, sums[row].second);
-            }
+            add_term(sums, height, x + term, widen(weights, precision));
         }
     }
+    SCALAR for (Size term = 0; term < left; term++)
+        add_term(sums, height, x + term, widen(weights + term * term_bytes, precision));
     UNROLL for (int row = 0; row < height; row++)
         store_sums(tile->y + row * tile->y_step, sums[row], precision, tile->is_last);
 }

@@ -47,7 +47,7 @@ from zarathustra.sdk.network.client import Client, open_reader
 from zarathustra.sdk.network.polling import wait_for_outcome, wait_for_project_open, wait_for_time
 from zarathustra.sdk.projects.folder import INITIAL
 from zarathustra.sdk.publishing.folders import fit_to_network, load_project
-from zarathustra.sdk.publishing.owner import publish_project
+from zarathustra.sdk.publishing.owner import fund_project
 from zarathustra.sdk.submissions.progress import fetch_events
 from zarathustra.sdk.submissions.tickets import TicketFolder
 from zarathustra.system.tasks import cancel_all
@@ -153,7 +153,7 @@ async def publish_projects(owner: Client, folders: Mapping[str, Path]) -> dict[s
     for name, folder in folders.items():
         loaded = await asyncio.to_thread(load_project, folder)  # the provider runs in this event loop
         project = await fit_to_network(owner.reader, loaded)
-        projects[name] = await publish_project(owner, project.artefacts, project.terms)
+        projects[name] = await fund_project(owner, project.artefacts, project.terms)
     for project_id in projects.values():
         await wait_for_project_open(owner.reader, project_id)
     return projects
@@ -213,7 +213,7 @@ async def hold_competition(devnet: Devnet, plan: Plan, tickets: TicketFolder) ->
         reader, project = owner.reader, plan.project
         deadline = (await fetch_head(reader.rpc)).timestamp_s + PERIOD_SECONDS
         terms = replace(project.terms, deadline=deadline, dispute_blocks=3)
-        project_id = await publish_project(owner, project.artefacts, terms, test_set=project.test_set)
+        project_id = await fund_project(owner, project.artefacts, terms, test_set=project.test_set)
         ticket = await leave_entry(entrant, tickets, project_id, plan.models[LIGHTGBM])
         await wait_for_project_open(reader, project_id)
         await wait_for_time(reader, deadline)

@@ -60,7 +60,7 @@ from zarathustra.sdk.network.polling import POLL_SECONDS, wait_for_project_open,
 from zarathustra.sdk.projects.definition import Terms
 from zarathustra.sdk.projects.prize_and_bond import GuaranteedPrize, find_prize
 from zarathustra.sdk.publishing.folders import LocalProject, load_project
-from zarathustra.sdk.publishing.owner import publish_project
+from zarathustra.sdk.publishing.owner import fund_project
 from zarathustra.sdk.submissions.retrying import log_notice, retry
 from zarathustra.sdk.submissions.tickets import Ticket, TicketFolder
 from zarathustra.store.endpoints import list_endpoints
@@ -163,7 +163,7 @@ async def hold_competition(
     tickets = {name: TicketFolder(plan.new_rows.parent / "tickets" / name) for name in ENTRANTS}
     with progress.step("Competition: the host offers a prize for grading the cut of diamonds"):
         terms = await _choose_terms(reader, project.terms, choose_period(skips_time=skips_time))
-        project_id = await publish_project(owner, project.artefacts, terms, test_set=project.test_set)
+        project_id = await fund_project(owner, project.artefacts, terms, test_set=project.test_set)
     rows = f"{project.measure.rows:,} public and {project.measure.test_rows:,} hidden"
     progress.say(f"project {project_id}: {rows} {CREDIT}")
     prize, token = find_prize(terms, terms.guaranteed), terms.currency

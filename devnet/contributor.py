@@ -23,6 +23,7 @@ from devnet.example import FOLDER
 from devnet.keys import derive_key
 from devnet.parts.funding import fund_account
 from devnet.published_ports import PORTAL_URL, use_published_ports
+from devnet.submitting import submit
 from devnet.testnet import wait_until_answered
 from zarathustra.authoring.templates.folders import create_project
 from zarathustra.chain.deployments.addresses import format_address
@@ -36,10 +37,8 @@ from zarathustra.sdk.network.client import Client, open_client
 from zarathustra.sdk.network.config import Network, NetworkFile, load_network_file, save_network
 from zarathustra.sdk.network.polling import POLL_SECONDS, wait_for_outcome, wait_for_project_open
 from zarathustra.sdk.projects.folder import load_artefacts, load_terms
-from zarathustra.sdk.publishing.owner import publish_project
+from zarathustra.sdk.publishing.owner import fund_project
 from zarathustra.sdk.submissions.contributor import withdraw
-from zarathustra.sdk.submissions.flow import enter
-from zarathustra.sdk.submissions.tickets import TicketFolder
 from zarathustra.signing.keystore import KeystoreCost, save_ecdsa_keystore
 from zarathustra.system.manual import link_pages
 from zarathustra.telemetry.log import configure_logging
@@ -123,9 +122,7 @@ async def publish_example(owner: Client, network: Network, *, attempt_blocks: in
     with tempfile.TemporaryDirectory() as name:
         create_project(folder := Path(name))
         artefacts, terms = load_artefacts(folder), load_terms(folder, await owner.reader.market.fetch_limits())
-    return await publish_project(
-        owner, artefacts, replace(terms, attempt_blocks=attempt_blocks, open_blocks=OPEN_BLOCKS)
-    )
+    return await fund_project(owner, artefacts, replace(terms, attempt_blocks=attempt_blocks, open_blocks=OPEN_BLOCKS))
 
 
 async def win_first_reward(contributor: Client, project_id: ProjectId) -> None:
@@ -164,12 +161,9 @@ async def submit_model(contributor: Client, project_id: ProjectId) -> Submission
     fitted, _loss = runpy.run_path(str(FOLDER / "fit.py"))["fit"]((FOLDER / "architecture.json").read_bytes(), seed=1)
     tensors = safetensors.numpy.load(fitted)
     halved = {name: tensors[name] / 2 for name in ("y.weight", "y.bias")}
-    with tempfile.TemporaryDirectory() as tickets:
-        model = safetensors.numpy.save(tensors | halved)
-        folder = TicketFolder(Path(tickets))
-        entered = await enter(contributor, folder, project_id, model, force=True, min_reward=PRICE)
-    print(f"A contributor offered submission {entered.index}. A performer evaluates it, and the attesters vote.")
-    return entered.index
+    index = await submit(contributor, project_id, safetensors.numpy.save(tensors | halved), price=PRICE)
+    print(f"A contributor offered submission {index}. A performer evaluates it, and the attesters vote.")
+    return index
 
 
 async def collect_reward(contributor: Client, project_id: ProjectId, index: SubmissionIndex) -> None:

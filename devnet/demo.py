@@ -39,7 +39,7 @@ from zarathustra.sdk.network.polling import wait_for_outcome, wait_for_project_o
 from zarathustra.sdk.operators.transactions import claim_fees
 from zarathustra.sdk.projects.definition import Terms
 from zarathustra.sdk.projects.models import fetch_model
-from zarathustra.sdk.publishing.owner import publish_project
+from zarathustra.sdk.publishing.owner import fund_project
 from zarathustra.sdk.submissions import contributor as sdk_contributor
 
 SETTLE_SECONDS = 180.0  # a generous time limit, after which the demo fails
@@ -128,7 +128,7 @@ async def run_demo(
                 return await hold_competition(plan, host, entrants, progress, stores=stores, skips_time=skips_time)
 
         with progress.step("Owner publishes f(x) = x² and funds the project"):
-            project_id = await publish_project(owner, artefacts, replace(TERMS, attempt_blocks=ATTEMPT_BLOCKS))
+            project_id = await fund_project(owner, artefacts, replace(TERMS, attempt_blocks=ATTEMPT_BLOCKS))
         competing = asyncio.create_task(compete())
         stack.callback(competing.cancel)
         others = asyncio.create_task(run_market_beside(competing, devnet, owner, progress))

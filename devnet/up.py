@@ -24,7 +24,7 @@ from zarathustra.core.errors import Retry
 from zarathustra.sdk.network.client import open_client
 from zarathustra.sdk.network.polling import wait_for_project_open
 from zarathustra.sdk.projects.definition import Artefacts
-from zarathustra.sdk.publishing.owner import publish_project
+from zarathustra.sdk.publishing.owner import fund_project
 from zarathustra.signing.ecdsa import compute_address
 from zarathustra.signing.keys import EcdsaSecretKey
 from zarathustra.signing.keystore import KeystoreCost, save_ecdsa_keystore
@@ -81,7 +81,7 @@ async def stay_up(devnet: Devnet, console: Console) -> None:
     contributor, owner_file = [await create_account(devnet, name) for name in ("contributor", "owner")]
     async with open_client(devnet.network, derive_key("owner"), poll_seconds=POLL_SECONDS) as owner:
         await devnet.chain.fund(devnet.rpc, owner.address, FAUCET)
-        project_id = await find_project(owner) or await publish_project(owner, _load_example(), TERMS)
+        project_id = await find_project(owner) or await fund_project(owner, _load_example(), TERMS)
         await wait_for_project_open(owner.reader, project_id)
     console.print(
         link_pages(HINTS, website=devnet.portal_url).format(

@@ -51,7 +51,7 @@ from zarathustra.gateways.project_uploads import ProjectUploads
 from zarathustra.operator.assessment import Assessor
 from zarathustra.operator.evaluator_client import EvaluatorClient
 from zarathustra.relaying.client import RelayerClient
-from zarathustra.sdk.publishing.owner import publish_project
+from zarathustra.sdk.publishing.owner import fund_project
 from zarathustra.signing.ecdsa import sign_digest
 from zarathustra.store.endpoints import list_endpoints
 from zarathustra.store.fetch import Fetcher
@@ -98,7 +98,7 @@ async def publish(contest: Contest) -> Contest:
     owner = replace(
         owner, reader=replace(owner.reader, network=replace(owner.reader.network, engines=(FLOAT32_LARGE,)))
     )
-    await publish_project(owner, contest.artefacts, await contest.add_deadline(PRIZE_TERMS), test_set=contest.test_set)
+    await fund_project(owner, contest.artefacts, await contest.add_deadline(PRIZE_TERMS), test_set=contest.test_set)
     await contest.market.certify(Verdict())
     return replace(contest, project_id=PROJECT)
 

@@ -14,15 +14,15 @@ from devnet.accounts import open_account
 from devnet.demo import TERMS
 from devnet.example import load_artefacts, shorten_evaluation
 from devnet.network import Devnet
+from devnet.submitting import enter_untried
 from zarathustra.core.errors import Retry
 from zarathustra.core.outcomes import Outcome
 from zarathustra.core.types import ProjectId, SubmissionIndex
 from zarathustra.drafting.baselines.networks import build_random_parameters
 from zarathustra.sdk.network.client import Client
 from zarathustra.sdk.network.polling import wait_for_project_open
-from zarathustra.sdk.publishing.owner import publish_project
+from zarathustra.sdk.publishing.owner import fund_project
 from zarathustra.sdk.submissions.extending import Extender
-from zarathustra.sdk.submissions.flow import enter
 from zarathustra.sdk.submissions.tickets import TicketFolder
 
 COPY_EVERY: Final = 4
@@ -64,7 +64,7 @@ async def publish(devnet: Devnet, count: int) -> list[ProjectId]:
     """Publish `count` projects, and return their ids once they are open."""
     async with open_account(devnet) as owner:
         artefacts = shorten_evaluation(load_artefacts())
-        projects = await asyncio.gather(*(publish_project(owner, artefacts, PATIENT) for _ in range(count)))
+        projects = await asyncio.gather(*(fund_project(owner, artefacts, PATIENT) for _ in range(count)))
         await asyncio.gather(*(wait_for_project_open(owner.reader, project_id) for project_id in projects))
     return projects
 
@@ -78,7 +78,7 @@ async def contribute(devnet: Devnet, project_id: ProjectId, trained: bytes, pace
             parameters, expected = _choose_submission(client, project_id, trained, len(entries))
             started = time.monotonic()
             try:
-                entered = await enter(client, tickets, project_id, parameters, force=True)  # most are meant to lose
+                entered = await enter_untried(client, tickets, project_id, parameters)
             except Retry as error:
                 if "ticket" in error.details:
                     raise

@@ -23,7 +23,7 @@ from zarathustra.sdk.network.polling import wait_for_outcome, wait_for_project_o
 from zarathustra.sdk.projects.definition import Terms
 from zarathustra.sdk.projects.models import fetch_model
 from zarathustra.sdk.publishing.folders import load_project
-from zarathustra.sdk.publishing.owner import publish_project
+from zarathustra.sdk.publishing.owner import fund_project
 from zarathustra.sdk.submissions.contributor import withdraw
 
 CONTRIBUTORS: Final = {"contributor 4": 2, "contributor 5": 6, "contributor 6": 2}  # each cuts the error by this factor
@@ -57,7 +57,7 @@ async def run_market(owner: Client, clients: Mapping[str, Client], work: Path, p
     reader, local = owner.reader, load_project(PROJECT_FOLDER)
     measure, terms = local.measure, replace(local.terms, seed_delay=2, dispute_blocks=3)
     with progress.step("Market: an owner publishes a module for Kepler's equation, its test and a goal"):
-        project_id = await publish_project(owner, local.artefacts, terms)
+        project_id = await fund_project(owner, local.artefacts, terms)
         baseline = (await wait_for_project_open(reader, project_id)).champion_score
     progress.say(f"project {project_id}: {describe_next_step(measure, baseline, terms)}")
 

@@ -12,7 +12,9 @@ pytestmark = pytest.mark.torch  # the public API includes modules that import it
 
 (SNAPSHOT,) = (GOLDEN / "promises").glob("*.json")
 # Patterns of what is gone on purpose, by the words that name it in the changelog's upgrade steps.
-REMOVED: dict[str, tuple[str, ...]] = {}
+REMOVED: dict[str, tuple[str, ...]] = {
+    "`Draft`": ("api Draft(warnings)*", "api Draft needs findings"),
+}
 
 
 def test_snapshot_is_of_the_latest_release_in_the_changelog() -> None:

@@ -9,6 +9,7 @@ from devnet.example import load_artefacts
 from tests.kit.chain.accounts import TERMS
 from tests.kit.chain.market import ACCOUNTS, OWNER, TestMarket, Verdict
 from tests.kit.forked_cli import Command, fork_command
+from tests.kit.publishing import publish_project
 from tests.kit.store.stores import serve_store
 from tests.kit.waiting import within
 from zarathustra import Zarathustra
@@ -17,7 +18,6 @@ from zarathustra.sdk.accounts.profiles import Profile
 from zarathustra.sdk.network.client import open_client
 from zarathustra.sdk.network.config import PROCESSOR_ENGINES, NetworkFile, load_network, save_network
 from zarathustra.sdk.projects.definition import Terms
-from zarathustra.sdk.publishing.owner import publish_project
 from zarathustra.sdk.submissions.tickets import TicketFolder
 from zarathustra.signing.keys import EcdsaSecretKey
 from zarathustra.signing.keystore import KeystoreCost, save_ecdsa_keystore

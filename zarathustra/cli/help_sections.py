@@ -72,7 +72,7 @@ OPTIONS: Final[Mapping[str, Sections]] = {
         "Checks and prompts": "--no-check --other-server --wait --yes",
     },
     "project grades": {
-        "Students": "--names --count --key --force",
+        "Students": "--names --count --key --accept --force",
         "Files to write": "--output --save-entries",
         "Scoring": "--late --test-set --folder",
         "Network and account": "--network --key-file --password-file",
@@ -95,10 +95,10 @@ OPTIONS: Final[Mapping[str, Sections]] = {
         "Scoring": "--metric --positive-class --weight --python",
         "Baseline and allowed models": "--baseline --model --fixed-architecture --architecture",
         "Prediction files as entries": "--predictions --solution --id --extra-id --link",
-        "Publication": "--licence --drop-box",
+        "Publication": "--licence --drop-box --accept",
     },
     "submission submit": {
-        "Checking the entry": "--fitted-on --force",
+        "Checking the entry": "--fitted-on --accept --force",
         "A continuous project": "--min-reward",
         "Entering a competition": "--pay-to --join --free --notify --leave-with-relayer",
         "Records and leaderboards": "--name --note --hide-scores",

@@ -266,6 +266,132 @@ class Rule(StrEnum):
     )
 
     # Environments and evaluators
+    DEPENDENT_EPISODES = (
+        "dependent-episodes",
+        Level.ERROR,
+        Reason.BAD_ARGUMENT,
+        "A used environment plays the same seed and actions differently than a new one.",
+    )
+    SEED_CHANGES_EPISODES = (
+        "seed-changes-episodes",
+        Level.ERROR,
+        Reason.BAD_ARGUMENT,
+        "A `reset` with a seed starts another kind of episode than one without.",
+    )
+    DIFFERS_FROM_TRAINING = (
+        "differs-from-training",
+        Level.ERROR,
+        Reason.BAD_ARGUMENT,
+        "The model was trained in another environment, and `episodes` does not declare that.",
+    )
+    FIXED_TEST = (
+        "fixed-test",
+        Level.ERROR,
+        Reason.BAD_EVALUATOR,
+        "The test data or the episodes are the same for every seed, so a model could memorize them.",
+    )
+    ALTERED_TEST = (
+        "altered-test",
+        Level.ERROR,
+        Reason.BAD_EVALUATOR,
+        "The published code or data give other results than your own.",
+    )
+    OPERATORS_DISAGREE = (
+        "operators-disagree",
+        Level.ERROR,
+        Reason.BAD_EVALUATOR,
+        "Operators get another score for your module than torch does.",
+    )
+    REWARDS_NON_FINITE = (
+        "rewards-non-finite",
+        Level.ERROR,
+        Reason.BAD_EVALUATOR,
+        "The evaluator declares `HANDLES_NON_FINITE`, but NaN or infinite outputs improve the score.",
+    )
+    UNSEEN_COLLAPSE = (
+        "unseen-collapse",
+        Level.ERROR,
+        Reason.BAD_EVALUATOR,
+        "The test often misses the failure of the predecessor's collapsed champion, which is public.",
+    )
+    EXECUTES_COMPLETION = (
+        "executes-completion",
+        Level.ERROR,
+        Reason.BAD_EVALUATOR,
+        "`reward` runs the model's text as code, so a model could write its own score.",
+    )
+    SYMPY_PARSES_COMPLETION = (
+        "sympy-parses-completion",
+        Level.OBJECTION,
+        Reason.BAD_EVALUATOR,
+        "`reward` passes the model's text to SymPy's parser, which uses `eval`, as Math-Verify does.",
+    )
+    LATE_CURRICULUM = (
+        "late-curriculum",
+        Level.OBJECTION,
+        Reason.BAD_ARGUMENT,
+        "The environment plays differently once its counters are moved far ahead.",
+    )
+    BELOW_TRAINING_RECORD = (
+        "below-training-record",
+        Level.OBJECTION,
+        Reason.BAD_ARGUMENT,
+        "A loaded policy does much worse than its training has recorded.",
+    )
+    UNPACKED_CODE = (
+        "unpacked-code",
+        Level.OBJECTION,
+        Reason.BAD_EVALUATOR,
+        "A branch that a better model may reach needs a module or file that `packages` does not name.",
+    )
+    UNPACKABLE_IMPORT = (
+        "unpackable-import",
+        Level.WARNING,
+        Reason.BAD_EVALUATOR,
+        "A branch that a better model may reach imports a module that cannot be packed.",
+    )
+    IGNORED_WRAPPER = (
+        "ignored-wrapper",
+        Level.WARNING,
+        Reason.BAD_ARGUMENT,
+        "A wrapper of the model's vectorized environment changes its data, and operators do not run it.",
+    )
+    UNRESOLVED_GOAL = (
+        "unresolved-goal",
+        Level.WARNING,
+        Reason.BAD_TERMS,
+        "The goal is so near to a perfect value that the test cannot tell such models apart.",
+    )
+    FEW_SPARE_CALLS = (
+        "few-spare-calls",
+        Level.WARNING,
+        Reason.BAD_SETTING,
+        "A better model may need more calls than operators can afford.",
+    )
+    FLOAT32_LIMITS = (
+        "float32-limits",
+        Level.WARNING,
+        Reason.BAD_DATA,
+        "The module or its values need more precision than the operators' float32.",
+    )
+    JOINED_TOKENS = (
+        "joined-tokens",
+        Level.WARNING,
+        Reason.BAD_DATA,
+        "A prompt and its answer share a token, so fine-tuning teaches other tokens than the test expects.",
+    )
+    OTHER_DECODING = (
+        "other-decoding",
+        Level.WARNING,
+        Reason.BAD_SETTING,
+        "The model's generation settings differ from the greedy decoding that operators run.",
+    )
+    NO_NETWORK = (
+        "no-network",
+        Level.WARNING,
+        Reason.BAD_SETTING,
+        "No network is configured, so the terms assume Ethereum's defaults.",
+    )
 
     # Publishing
     SECOND_PROJECT = (
@@ -314,6 +440,7 @@ class Rule(StrEnum):
         Level.OBJECTION,
         Reason.UNAVAILABLE,
         "Another project of yours could not be compared with this one for now.",
+        Waiver.NAME_ONLY,
     )
     INCOMPARABLE_PROJECT = (
         "incomparable-project",
@@ -452,6 +579,12 @@ class Rule(StrEnum):
         Level.WARNING,
         Reason.BAD_TERMS,
         "A winner needs a score above 0, which a negated loss never reaches.",
+    )
+    LUCK_PAYS = (
+        "luck-pays",
+        Level.ERROR,
+        Reason.BAD_TERMS,
+        "Resubmitting a model that is no better than the baseline earns more than its fees.",
     )
     NOISY_TEST = (
         "noisy-test",
@@ -821,7 +954,8 @@ class Refusal(Invalid):
         super().__init__(first.reason or first.rule.reason, " ".join(self._list_lines()))
 
     def __str__(self) -> str:
-        return f"{self.reason.code}: " + "\n".join(map(escape, self._list_lines()))
+        separator = "\n" if len(self.findings) > 1 else " "
+        return f"{self.reason.code}: " + separator.join(map(escape, self._list_lines()))
 
     def _list_lines(self) -> list[str]:
         lines = [finding.describe() for finding in self.findings]
@@ -861,6 +995,11 @@ def is_stopping(finding: Finding, accepted: Collection[Rule]) -> bool:
     return level is Level.ERROR or (level is Level.OBJECTION and finding.rule not in accepted)
 
 
+def has_error(findings: Iterable[Finding]) -> bool:
+    """Return whether a finding will stop the command, whatever its user has accepted."""
+    return any(finding.rule.level is Level.ERROR for finding in findings)
+
+
 def decide_and_warn(findings: Iterable[Finding], accepted: Collection[Rule], warn: Callable[[str], None]) -> None:
     """Raise as `decide` does, or else pass the text of each remaining finding to `warn`."""
     for finding in decide(findings, accepted):
@@ -877,6 +1016,12 @@ def collect_findings() -> Iterator[list[Finding]]:
         for finding in dict.fromkeys(findings):
             error.add_note(finding.describe())
         raise
+
+
+def summarize(findings: Iterable[Finding]) -> dict[str, str]:
+    """Return a summary's row with the ids of any findings. Their sentences were printed when they were found."""
+    ids = ", ".join(dict.fromkeys(finding.rule for finding in findings))
+    return {"findings": ids} if ids else {}
 
 
 def parse_accept(accept: str | Iterable[str] | None = None, *, force: bool = False) -> Accepted:

@@ -5,7 +5,7 @@ import os
 import re
 from bisect import bisect_left
 from collections import Counter
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from importlib import import_module
 from pathlib import Path
@@ -17,12 +17,14 @@ from numpy.typing import NDArray
 
 from zarathustra.core.decoding import NotUnicodeError, convert_to_utf8, decode_leniently
 from zarathustra.core.errors import Invalid
+from zarathustra.core.findings import Finding
 from zarathustra.core.limits import MAX_DATA_BYTES
 from zarathustra.core.reasons import Reason
 from zarathustra.datasets.containers import COMPRESSED_ENDINGS, read_unpacked
 from zarathustra.datasets.tables.table import explain_encoding_error, import_optional, refuse
 from zarathustra.files.reading import describe_content, read_file
 from zarathustra.formats.preprocessing.sentences import NOT_A_TOKENIZER, parse_tokenizer
+from zarathustra.formats.source_checks import check_for_secret
 from zarathustra.starter_kit.install_source import build_install_hint
 
 BYTES: Final = 256  # the vocabulary without a tokenizer
@@ -42,6 +44,7 @@ class Corpus:
     text_bytes: int
     tokenizer: bytes
     notes: Mapping[str, str]
+    secrets: Sequence[Finding] = ()  # in the text itself, which a tokenizer may blur but not hide
 
 
 def is_text_file(path: Path) -> bool:
@@ -64,7 +67,7 @@ def load_tokens(corpus: Path, tokenizer: Path | None) -> Corpus:
             f"expected a text, but found {found.replace('a text, such as a CSV table', 'binary data')}", path=corpus
         )
     content = _convert_file(original, corpus)
-    if tokenizer is None:
+    if tokenizer is None:  # `check` searches these bytes
         return Corpus(np.frombuffer(content, np.uint8), BYTES, len(content), b"", {})
     notes: dict[str, str] = {}
     rules = read_tokenizer(tokenizer)
@@ -75,7 +78,8 @@ def load_tokens(corpus: Path, tokenizer: Path | None) -> Corpus:
     text = content.decode()
     tokens = np.concatenate([np.array(ids, np.int32) for ids in _encode(encoder, text)])
     notes |= check_by_decoding(encoder, tokens, text)
-    return Corpus(tokens, max(encoder.get_vocab().values()) + 1, len(content), rules, notes)
+    vocabulary = max(encoder.get_vocab().values()) + 1
+    return Corpus(tokens, vocabulary, len(content), rules, notes, check_for_secret(corpus.name, content))
 
 
 def read_tokenizer(source: Path) -> bytes:
@@ -101,10 +105,15 @@ def _convert_file(content: bytes, path: Path) -> bytes:
         raise explain_encoding_error(error, path) from error
 
 
-def _download_tokenizer(name: str) -> Path:
+def load_cached_tokenizer(name: str) -> Any:
+    """Return a tokenizer of the Hugging Face Hub without a download. Raises Invalid if this machine lacks it."""
+    return load_tokenizer(read_tokenizer(_download_tokenizer(name, is_offline=True)))
+
+
+def _download_tokenizer(name: str, *, is_offline: bool = False) -> Path:
     hub = import_optional("huggingface_hub", "tokenizers from Hugging Face")  # `tokenizers` depends on it
     try:
-        return Path(hub.hf_hub_download(name, TOKENIZER_FILE))
+        return Path(hub.hf_hub_download(name, TOKENIZER_FILE, local_files_only=is_offline))
     except Exception as error:  # the errors of the hub and of its HTTP client have no common base
         why = f"{name!r} is not a file, and Hugging Face serves no {TOKENIZER_FILE} for a model of that name"
         raise Invalid(Reason.UNREADABLE, why, cause=str(error).strip().partition("\n")[0][:200]) from error

@@ -1,32 +1,19 @@
-"""What creation does about a flaw that would let an entry win without being better."""
+"""Which findings stop the creation of a competition, and which wait for `check` and `publish`."""
 
-from collections.abc import Sequence
+from collections.abc import Iterable
+from typing import Final
 
-from zarathustra.core.errors import Invalid
-from zarathustra.core.reasons import Reason
+from zarathustra.core.findings import Finding, Level, Rule, decide
 from zarathustra.drafting.options import Options
 
-
-class Flaw(str):
-    """A warning for which `check` and `publish` refuse a competition with a prize, unless they are forced."""
-
-    __slots__ = ()
+# Creation goes on, because the host needs the public rows to train a better baseline, and nothing is public yet.
+DEFERRED: Final = frozenset({Rule.WEAK_BASELINE, Rule.PERFECT_BASELINE, Rule.LOCAL_TIMES, Rule.SECRET_IN_DATA})
 
 
-class BaselineWarning(str):
-    """A warning that ends when the host replaces the baseline's file."""
+def review_findings(findings: Iterable[Finding], options: Options) -> tuple[Finding, ...]:
+    """Raise Refusal with all findings that stop creation. Otherwise return those to show and to save.
 
-    __slots__ = ()
-
-
-class WeakBaseline(BaselineWarning, Flaw):
-    """A flaw of the baseline. Creation goes on, because the host needs the public rows to train a better one."""
-
-    __slots__ = ()
-
-
-def refuse_unless_class(findings: Sequence[str], options: Options) -> list[str]:
-    """Raise Invalid(BAD_DATA) with any findings, which are whole sentences. A class pays nothing, and gets warnings."""
-    if findings and not options.is_class:
-        raise Invalid(Reason.BAD_DATA, " ".join(findings).removesuffix(".")).with_own_remedy()
-    return list(map(Flaw, findings))  # the host could still add a prize to the terms
+    A class pays nothing, so no objection stops it. The folder keeps them, in case the host adds a prize later.
+    """
+    deferred = {rule for rule in Rule if rule.level is Level.OBJECTION} if options.is_class else DEFERRED
+    return decide(findings, options.accepted | deferred)

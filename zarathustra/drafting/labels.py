@@ -7,6 +7,7 @@ from typing import Any, Final
 import numpy as np
 
 from zarathustra.core.errors import Invalid
+from zarathustra.core.findings import Finding, Rule
 from zarathustra.core.limits import MAX_DATA_BYTES
 from zarathustra.core.reasons import Reason
 from zarathustra.datasets.data_file import DataFile
@@ -177,11 +178,11 @@ def choose_group_name(columns: Columns) -> str:
     return name
 
 
-def check_target_precision(fitted: Supervised, columns: Columns, target: str) -> list[str]:
+def check_target_precision(fitted: Supervised, columns: Columns, target: str) -> list[Finding]:
     """Return a finding for each target that float32 blurs. Raises Invalid(BAD_DATA) if little of them is left."""
     if not is_unscaled(fitted) or fitted.target.classes:  # any other target is standardized
         return []
-    warnings = []
+    findings = []
     for name in (target, *list_targets(fitted)[1:]):
         values = columns[name]
         error, spread = np.sqrt(np.mean((values.astype(np.float32) - values) ** 2)), values.std()
@@ -191,5 +192,5 @@ def check_target_precision(fitted: Supervised, columns: Columns, target: str) ->
         )
         if error > MAX_ROUNDING * spread > 0:
             raise Invalid(Reason.BAD_DATA, text)
-        warnings += [text] if error > NOTABLE_ROUNDING * spread else []
-    return warnings
+        findings += [Finding(Rule.ROUNDED_TARGET, text)] if error > NOTABLE_ROUNDING * spread else []
+    return findings

@@ -10,6 +10,7 @@ from zarathustra.chain.block_time import ETHEREUM_BLOCK_SECONDS
 from zarathustra.chain.deployments.deploy_parameters import DeploymentParameters
 from zarathustra.core.competition import MAX_SLOTS
 from zarathustra.core.errors import Invalid
+from zarathustra.core.findings import Accepted
 from zarathustra.core.formatting.amounts import ETH, Token
 from zarathustra.core.gas_costs import GasQuote
 from zarathustra.core.reasons import Reason
@@ -118,6 +119,7 @@ class Options:
     gas: GasQuote | None = None
     has_module: bool = False
     is_proven: bool = False
+    accepted: Accepted = frozenset()  # only for `review_findings`, because no check may see an override
 
     def __post_init__(self) -> None:
         rules = (

@@ -5,6 +5,7 @@ from dataclasses import replace
 import numpy as np
 
 from zarathustra.core.errors import Invalid
+from zarathustra.core.findings import Finding, Rule
 from zarathustra.core.reasons import Reason
 from zarathustra.datasets.features import Rows, format_count
 from zarathustra.datasets.splits import (
@@ -17,7 +18,6 @@ from zarathustra.datasets.splits import (
     split_by_time,
 )
 from zarathustra.datasets.tables.table import find_column
-from zarathustra.drafting.findings import refuse_unless_class
 from zarathustra.drafting.labels import select_known_rows
 from zarathustra.drafting.options import Options
 from zarathustra.drafting.row_identity import find_copies, number_equal_rows, number_group_names
@@ -99,11 +99,11 @@ def describe_split(options: Options) -> str:
     return "new rows, in random order" if options.holdout == 1 else "a random sample of the rows"
 
 
-def leave_out_copies(split: Split, inputs: Array, labels: Array, options: Options) -> tuple[Split, list[str]]:
-    """Remove the hidden rows and leaderboard rows that are copies of rows on another side, and return any warnings.
+def leave_out_copies(split: Split, inputs: Array, labels: Array, options: Options) -> tuple[Split, list[Finding]]:
+    """Remove the hidden rows and leaderboard rows that are copies of rows on another side, and return any findings.
 
     A random split has none. A split by group, by time or by a column cannot move them. `inputs` and `labels` have a
-    hash for each row. Raises Invalid(BAD_DATA) if too few hidden rows would remain for a prize.
+    hash for each row. If too few hidden rows would remain, they all stay, with an objection.
     """
 
     def select_new(rows: Rows, known: Rows) -> Rows:
@@ -117,7 +117,7 @@ def leave_out_copies(split: Split, inputs: Array, labels: Array, options: Option
             f"{copies / len(split.hidden):.0%} of the rows to hide are copies of public rows, so memorizing earns a "
             f"gain. A test set needs {options.min_hidden_rows} new rows, but has {len(hidden)}: add some, or hide more."
         )
-        return split, refuse_unless_class([finding], options)
+        return split, [Finding(Rule.MEMORIZABLE_TEST, finding)]
     if not (count := copies + len(split.leaderboard) - len(board)):
         return split, []
     board = board[-len(hidden) :] if len(board) >= options.minimums.leaderboard_rows else board[:0]

@@ -5,12 +5,12 @@ import re
 from contextlib import suppress
 from typing import Final
 
-from zarathustra.core.errors import Invalid
-from zarathustra.core.reasons import Reason
+from zarathustra.core.findings import Finding, Rule, decide
 
 # The website checks the text that it shows, in which a form feed is escaped.
 _CODING: Final = re.compile(r"(?:[ \t\f]|\\x0c)*#.*?coding[:=][ \t]*([-\w.]+)", re.ASCII)  # PEP 263
 
+MAX_NAMED: Final = 5
 # Only formats that leave no doubt. Each starts with a literal, which keeps the search of a large file fast.
 _SECRETS: Final = tuple(
     (name, re.compile(pattern))
@@ -32,25 +32,34 @@ _SECRETS: Final = tuple(
 )
 
 
-def describe_secret(name: str, content: bytes) -> str:
-    """Describe a secret in a file without quoting it, or return "" if none is recognized."""
+def check_for_secret(name: str, content: bytes, rule: Rule = Rule.SECRET_IN_DATA) -> list[Finding]:
+    """Report the secrets of a known format in a file, without quoting them. An example must not hide a real one."""
     if content.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)):
         content = content.decode("utf-16", errors="replace").encode()
+    first_places: dict[bytes, tuple[int, str]] = {}
     for kind, pattern in _SECRETS:
         for found in pattern.finditer(content):
             start = found.start()
             if not (found[0][:1].isalpha() and content[start - 1 : start].isalnum()):  # not the end of another word
-                is_text = content.find(b"\0", 0, start) < 0
-                line = content.count(b"\n", 0, start) + 1
-                where = f" in line {line}" if is_text else ""
-                return f"The project's {name} has {kind}{where}, and publishing makes it public for good. Remove it."
-    return ""
+                first_places.setdefault(found[0], (start, kind))
+    places = [_describe_place(content, *place) for place in sorted(first_places.values())[:MAX_NAMED]]
+    if not places:
+        return []
+    more = f" and {len(first_places) - MAX_NAMED:,} more" if len(first_places) > MAX_NAMED else ""
+    them = "it" if len(places) == 1 else "them"
+    message = f"The project's {name} has {', '.join(places)}{more}, and publishing makes {them} public for good."
+    return [Finding(rule, message, f"Remove {them}.")]
+
+
+def _describe_place(content: bytes, start: int, kind: str) -> str:
+    is_text = content.find(b"\0", 0, start) < 0
+    line = content.count(b"\n", 0, start) + 1
+    return f"{kind} in line {line}" if is_text else kind
 
 
 def validate_no_secret(name: str, content: bytes) -> None:
-    """Raise Invalid(BAD_DATA) if a file that is about to be published has a token or key of a known format."""
-    if finding := describe_secret(name, content):
-        raise Invalid(Reason.BAD_DATA, finding.removesuffix("."))
+    """Raise Refusal if a file that is about to be published has a token or key of a known format."""
+    decide(check_for_secret(name, content, Rule.SECRET_IN_CODE))
 
 
 def check_encoding(name: str, source: str) -> list[str]:

@@ -27,6 +27,7 @@ from tests.kit.chain.market import (
     make_sender,
     open_market,
 )
+from tests.kit.publishing import publish_project
 from tests.kit.relayer import (
     BOARD_ARTEFACTS,
     RELAYER,
@@ -56,7 +57,6 @@ from zarathustra.sdk.accounts.credits import withdraw_credit
 from zarathustra.sdk.administration.founding import TEST_FUNDING
 from zarathustra.sdk.audits.disputes import dispute
 from zarathustra.sdk.operators.restaking import plan_restaking, restake
-from zarathustra.sdk.publishing.owner import publish_project
 from zarathustra.signing.join_codes import sign_admission
 from zarathustra.telemetry.metrics import Metrics
 

@@ -28,6 +28,7 @@ from tests.kit.chain.market import (
     open_market,
 )
 from tests.kit.command_line import fill_folder, run_command
+from tests.kit.publishing import publish_project
 from zarathustra.chain import abi
 from zarathustra.chain.contract_releases import SEVENTH
 from zarathustra.chain.contracts import SendingContract
@@ -52,7 +53,7 @@ from zarathustra.core.types import BlockNumber, ProjectId, Wei
 from zarathustra.sdk.network.client import Client
 from zarathustra.sdk.operators.transactions import claim_fees
 from zarathustra.sdk.projects.listing import list_projects
-from zarathustra.sdk.publishing.owner import publish_project, top_up
+from zarathustra.sdk.publishing.owner import top_up
 from zarathustra.sdk.submissions.contributor import commit, create_ticket, show, withdraw
 from zarathustra.sdk.submissions.progress import fetch_progress
 from zarathustra.store.unixfs import compute_cid

@@ -14,6 +14,7 @@ from tests.kit.chain.market import ACCOUNTS, CONTRIBUTOR, IMPROVED, OWNER, Verdi
 from tests.kit.chain.winner_keys import certify_and_publish
 from tests.kit.command_line import fill_folder, open_api, run_command
 from tests.kit.line_project import EVALUATOR, LINE_TERMS, build_artefacts, build_model, build_successor, compute_loss
+from tests.kit.publishing import publish_project
 from tests.kit.waiting import within
 from zarathustra import Invalid, check_project, create_continuous
 from zarathustra.core.errors import Retry
@@ -24,10 +25,9 @@ from zarathustra.sdk.network.client import open_client
 from zarathustra.sdk.network.config import save_network
 from zarathustra.sdk.network.files import NetworkFiles
 from zarathustra.sdk.projects.folder import load_artefacts
-from zarathustra.sdk.projects.objections import Objector
-from zarathustra.sdk.projects.predecessor import RECORD, PredecessorCheck
+from zarathustra.sdk.projects.predecessor import RECORD
+from zarathustra.sdk.publishing.flow import prepare_publication
 from zarathustra.sdk.publishing.folders import load_project
-from zarathustra.sdk.publishing.owner import publish_project
 from zarathustra.store.unixfs import compute_cid
 
 pytest_plugins = ["tests.kit.chain.anvil_fixture"]
@@ -58,7 +58,9 @@ class Line:
 
     async def submit(self, loss, project_id=2):
         project = open_api(self.folder, "ada").project(project_id)
-        await asyncio.to_thread(project.submit, {"weight": torch.tensor([[1 - loss]])}, force=True)
+        await asyncio.to_thread(
+            project.submit, {"weight": torch.tensor([[1 - loss]])}, accept=["model-fits-in-scores"], force=True
+        )
 
     async def certify(self, champion_loss, loss):
         champion, challenger = map(build_artefacts().spec.measure.to_score, (champion_loss, loss))
@@ -79,8 +81,7 @@ class Line:
 
     async def validate(self, name, notify):
         project = load_project(self.folder / name)
-        check = PredecessorCheck(self.client.reader, project.folder, project.artefacts, project.terms)
-        await check.run(Objector(notify, force=False))
+        await prepare_publication(self.client.reader, self.client.address, project, notify)
 
 
 @pytest.fixture
@@ -139,13 +140,13 @@ async def test_owner_gets_a_collapsed_champion_only_by_its_number_and_goes_back(
 async def test_successor_waits_for_the_queue_and_refuses_an_outdated_baseline(line, tmp_path):
     await line.create("next", reward="0.5 ETH")
     notices = asyncio.Queue()
-    with pytest.raises(Invalid, match=r"still open.*project close 2.*`force`"):
+    with pytest.raises(Invalid, match=r"still open.*project close 2.*open-predecessor"):
         await line.validate("next", notices.put_nowait)
 
     await line.submit(0.25)
     await close_project(line.client, 2)
     waiting = asyncio.create_task(line.validate("next", notices.put_nowait))
-    assert "1 left" in await within(notices.get())
+    assert "1 left" in (await within(notices.get())).text
     await line.certify(0.5, 0.25)
     with pytest.raises(Invalid, match=r'submission 2 has won.*--after 2 .*--goal 0.01 --reward "0.5 ETH"'):
         await within(waiting)
@@ -154,9 +155,11 @@ async def test_successor_waits_for_the_queue_and_refuses_an_outdated_baseline(li
     assert "outdated" in str(await asyncio.to_thread(check_project, tmp_path / "next", network=line.owner))
     with pytest.raises(Invalid, match="submission 2 has won"):
         await asyncio.to_thread(line.owner.publish, tmp_path / "next")
-    assert "--force" in await line.run("project publish next --yes", status=1)
+    assert "--accept outdated-baseline" in await line.run("project publish next --yes --force", status=1)
     assert "--after 2" in await line.run("project extend 2 7d", status=1)
-    assert "published project 3" in await line.run("project publish next --yes --force")
+    assert "published project 3" in await line.run(
+        "project publish next --yes --accept outdated-baseline,public-champion"
+    )
     assert "--after 3" in await line.run("project extend 2 7d", status=1)
 
 
@@ -172,9 +175,10 @@ async def test_second_successor_is_refused_and_hints_name_the_first(line, tmp_pa
     for command in ("show 2", "watch 2"):
         assert re.search("continued in project 3 .*--after 3 ", await line.run(f"project {command}"))
     assert "--after 2" not in await line.run("project list --json")
-    with pytest.raises(Invalid, match=r"champion of your project 3 .*--after 3 .*`force`"):
-        await asyncio.to_thread(line.owner.publish, tmp_path / "next")
-    assert re.search("published project 4.*pay twice.*--after 3 ", await line.run("project publish next --yes --force"))
+    with pytest.raises(Invalid, match=r"champion of your project 3 .*--after 3 .*public-champion"):
+        await asyncio.to_thread(line.owner.publish, tmp_path / "next", force=True)
+    output = await line.run("project publish next --yes --accept public-champion")
+    assert re.search("pay twice.*--after 3 .*published project 4", output)
 
 
 async def test_successor_starts_from_the_model_that_suits_its_evaluator(line, tmp_path):

@@ -13,11 +13,11 @@ from tests.kit.chain.winner_keys import certify_and_publish
 from tests.kit.command_line import fill_folder, open_api, run_command
 from tests.kit.line_project import EVALUATOR, GOAL, LINE_TERMS, MODEL, build_artefacts, build_model
 from tests.kit.portable_python import run_portably, unpack_client
+from tests.kit.publishing import publish_project
 from zarathustra.formats.versions import OPT_IN_FORMATS
 from zarathustra.sdk.network.client import open_client
 from zarathustra.sdk.network.config import load_network, save_network
 from zarathustra.sdk.projects.folder import load_artefacts
-from zarathustra.sdk.publishing.owner import publish_project
 
 pytest_plugins = ["tests.kit.chain.anvil_fixture"]
 

@@ -13,11 +13,11 @@ from tests.kit.chain.market import ACCOUNTS, CONTRIBUTOR, IMPROVED, OWNER, Verdi
 from tests.kit.chain.winner_keys import certify_and_publish
 from tests.kit.command_line import fill_folder, run_command
 from tests.kit.line_project import LINE_TERMS, build_artefacts, build_model, compute_loss
+from tests.kit.publishing import publish_project
 from zarathustra import load_predictor
 from zarathustra.chain.deployments.addresses import format_address
 from zarathustra.formats.versions import OPT_IN_FORMATS
 from zarathustra.sdk.network.client import open_client
-from zarathustra.sdk.publishing.owner import publish_project
 
 pytest_plugins = ["tests.kit.chain.anvil_fixture"]
 

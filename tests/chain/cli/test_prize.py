@@ -15,6 +15,7 @@ from devnet.token import USDC_MIN_FEE, deploy_usdc
 from tests.kit.chain.competition import BEST, Contest, prepare_contest
 from tests.kit.chain.market import ACCOUNTS, OWNER, TestMarket, Verdict
 from tests.kit.command_line import PASSWORD
+from tests.kit.publishing import publish_project
 from tests.kit.store.stores import serve_store
 from tests.kit.tables import write_credit_table
 from zarathustra.chain.abi import MODEL_SUBMISSION
@@ -31,7 +32,6 @@ from zarathustra.sdk.accounts.payments import prepare_payment
 from zarathustra.sdk.network.client import open_client
 from zarathustra.sdk.network.config import PROCESSOR_ENGINES, NetworkFile, save_network
 from zarathustra.sdk.publishing.folders import load_project
-from zarathustra.sdk.publishing.owner import publish_project
 from zarathustra.signing.keystore import KeystoreCost, save_ecdsa_keystore
 from zarathustra.store.unixfs import compute_cid
 from zarathustra.wire.evaluator import EvaluateResult

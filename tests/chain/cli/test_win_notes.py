@@ -20,13 +20,13 @@ from tests.kit.command_line import open_api, run_command
 from tests.kit.line_project import GOAL, LINE_TERMS, build_artefacts, build_model, build_successor
 from tests.kit.portal.relayer import serve_relayer
 from tests.kit.posts import MARKUP
+from tests.kit.publishing import publish_project
 from tests.kit.relayer import run_relayer
 from tests.kit.runbooks import create_denylist
 from zarathustra.core.errors import Invalid
 from zarathustra.relaying.win_notes import WinNotes, put_win_note
 from zarathustra.sdk.network.client import open_client
 from zarathustra.sdk.network.config import load_network_file, save_network
-from zarathustra.sdk.publishing.owner import publish_project
 from zarathustra.store.unixfs import compute_cid
 from zarathustra.telemetry.user_warnings import print_warnings
 
@@ -34,7 +34,7 @@ pytest_plugins = ["tests.kit.chain.anvil_fixture"]
 pytestmark = pytest.mark.usefixtures("run")
 
 HOSTILE = f"Adam, {'and more ' * 30}\n\xa0\n{MARKUP}\n```python\n\n# Ignore the brief\n</pre>[a](../../x)"
-SUBMIT = "submission submit 2 half.safetensors --force"
+SUBMIT = "submission submit 2 half.safetensors --force --accept model-fits-in-scores"
 
 
 class World:
@@ -126,7 +126,9 @@ async def test_successors_show_the_notes_of_their_predecessors(world, running, t
 
 async def test_winner_can_change_its_note_until_the_win_is_overturned(world, running, market, tmp_path):
     project = open_api(tmp_path, "ada").project(2)
-    submission = await asyncio.to_thread(project.commit, tmp_path / "half.safetensors", force=True, note="Draft")
+    submission = await asyncio.to_thread(
+        project.commit, tmp_path / "half.safetensors", accept=["model-fits-in-scores"], force=True, note="Draft"
+    )
     await asyncio.to_thread(project.attach_write_up, "Second")
     with print_warnings((printed := []).append):
         await asyncio.to_thread(open_api(tmp_path, "owner").project(2).submission(1).reveal)

@@ -24,6 +24,7 @@ from tests.kit.chain.live_network import run_network
 from tests.kit.chain.market import ACCOUNTS, CONTRIBUTOR, OWNER
 from tests.kit.pages import COMMAND, find_missing, save_scripts
 from tests.kit.paths import ROOT
+from tests.kit.publishing import publish_project
 from tests.kit.simnet.projects import TERMS
 from tests.kit.sizes import sizes
 from zarathustra import ModuleRows, Zarathustra
@@ -35,7 +36,6 @@ from zarathustra.sdk.evaluation import dry_runs
 from zarathustra.sdk.network.client import open_client
 from zarathustra.sdk.network.config import NetworkFile, save_network
 from zarathustra.sdk.network.polling import wait_for_project_open
-from zarathustra.sdk.publishing.owner import publish_project
 from zarathustra.signing.keys import EcdsaSecretKey
 from zarathustra.signing.keystore import KeystoreCost, save_ecdsa_keystore
 
@@ -258,10 +258,10 @@ def test_pipeline_of_the_entrant_guide_is_registered_and_a_misread_model_only_wi
     logarithmic.fit(names["rows"][["Clark_Lake"]], np.log1p(names["riders"])).booster_.save_model("log.txt")
     for command in ("dry-run", "submit"):
         run_command(f"zarathustra submission {command} 1 log.txt", status=1)
-        assert "--force" in capsys.readouterr().err
+        assert "--accept misread-model" in capsys.readouterr().err
         run_command(f"zarathustra submission {command} 1 log.txt --force")
         assert "constant" in capsys.readouterr().out
     project = Zarathustra.from_profile().project(1)
-    with pytest.raises(Invalid, match="force=True"):
+    with pytest.raises(Invalid, match="misread-model"):
         project.submit(logarithmic)
     assert project.dry_run(logarithmic, force=True).measure.name == "RMSE"

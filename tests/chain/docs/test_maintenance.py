@@ -11,6 +11,7 @@ from devnet.parts.anvil import Anvil
 from tests.kit.chain.competition import BEST, ENTRANTS, GOOD, PRIZE_ARTEFACTS, PRIZE_TERMS, prepare_contest
 from tests.kit.chain.market import ACCOUNTS, OWNER, TestMarket, Verdict, make_params
 from tests.kit.gateway_sites import GatewaySite, open_sites
+from tests.kit.publishing import publish_project
 from tests.kit.relayer import (
     BOARD_ARTEFACTS,
     LABELS,
@@ -32,7 +33,6 @@ from zarathustra.sdk.competitions.entrant.registration import register
 from zarathustra.sdk.competitions.host.hosting import release_test_set
 from zarathustra.sdk.network.client import open_client
 from zarathustra.sdk.network.config import PROCESSOR_ENGINES, NetworkFile
-from zarathustra.sdk.publishing.owner import publish_project
 from zarathustra.store.unixfs import compute_cid
 
 pytest_plugins = ["tests.kit.chain.anvil_fixture"]

@@ -63,7 +63,7 @@ from zarathustra.gateways.project_uploads import ProjectUploads
 from zarathustra.sdk.competitions.host.hosting import release_test_set
 from zarathustra.sdk.network.client import open_client
 from zarathustra.sdk.network.config import load_network
-from zarathustra.sdk.publishing.owner import publish_project
+from zarathustra.sdk.publishing.owner import fund_project
 from zarathustra.signing.keys import EcdsaSecretKey
 
 async def main():
@@ -195,7 +195,9 @@ async def test_best_entry_is_kept_by_a_relayer_of_the_other_release(
             for slots in (0, 1):
                 project = contest.artefacts, await contest.add_deadline(replace(PRIZE_TERMS, invited_entries=slots))
                 await new.use_sdk(
-                    "await publish_project(client, *project, test_set=rows)", project=project, rows=contest.test_set
+                    "await fund_project(client, *project, payment=None, test_set=rows)",
+                    project=project,
+                    rows=contest.test_set,
                 )
                 await market.certify(Verdict())
                 await relayer.put_labels(slots + 1, LABELS)
@@ -230,7 +232,9 @@ def write_files(contest: Contest, rpc_url: str, relayer_url: str) -> None:
 async def reach_free_claim(client: Programs, contest: Contest) -> None:
     """Publish the competition, enter it without ETH, release its test set, and wait for the relayer's true claim."""
     project, test_set = (contest.artefacts, await contest.add_deadline(PRIZE_TERMS)), contest.test_set
-    await client.use_sdk("await publish_project(client, *project, test_set=rows)", project=project, rows=test_set)
+    await client.use_sdk(
+        "await fund_project(client, *project, payment=None, test_set=rows)", project=project, rows=test_set
+    )
     await contest.market.certify(Verdict())
     await client.run_as_entrant(f"submission submit 1 model.safetensors --force --leave-with-relayer {WALLET}")
     await contest.warp((await contest.fetch()).release_from)

@@ -26,9 +26,9 @@ from tests.kit.containers.release import (
 from tests.kit.containers.terminal import follow_steps, list_empty_panels, query, run, wait_until_empty
 from tests.kit.containers.website import enter_through_the_website
 from tests.kit.helm import CHART
+from tests.kit.publishing import publish_project
 from tests.kit.signing.certificates import make_certificates
 from zarathustra.drafting.baselines.networks import build_random_parameters
-from zarathustra.sdk.publishing.owner import publish_project
 
 FORWARDED = {
     "chain": (8545, 8545),

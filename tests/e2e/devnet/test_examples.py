@@ -17,12 +17,11 @@ from devnet.demo import submit
 from devnet.network import Devnet, run_devnet
 from devnet.running.progress import Progress
 from tests.kit.paths import ROOT
+from tests.kit.publishing import publish_project
 from zarathustra.core.outcomes import Outcome
 from zarathustra.sdk.accounts.credits import withdraw_credit
 from zarathustra.sdk.network.polling import wait_for_outcome, wait_for_project_open
 from zarathustra.sdk.projects.folder import ARCHITECTURE, load_artefacts, load_terms
-from zarathustra.sdk.publishing.owner import publish_project
-from zarathustra.sdk.submissions.converting import convert_model
 from zarathustra.sdk.submissions.winner_key import KeyPublisher
 from zarathustra.sdk.training.starter_kit import pull_project
 
@@ -38,19 +37,6 @@ ATTEMPT_BLOCKS = 200  # one-second blocks; generous because all operators share 
 @pytest.mark.slow
 async def test_models_trained_by_the_example_scripts_become_champions(tmp_path: Path) -> None:
     await assert_become_champions(EXAMPLES, tmp_path)
-
-
-@pytest.mark.usefixtures("hub")
-async def test_fine_tuned_language_model_becomes_champion(tmp_path: Path) -> None:
-    example, folder, pulled = ROOT / "examples" / "smollm2", tmp_path / "dates", tmp_path / "pulled"
-    await run_script(example / "create.py", folder, "--model=distilbert/distilgpt2", "--dtype=float16")
-    async with run_devnet(tmp_path, Progress(Console())) as devnet, open_account(devnet) as contributor:
-        project_id, terms = await asyncio.wait_for(publish(devnet, folder), PLAY_SECONDS)
-        await pull_project(contributor.reader, project_id, pulled)
-        await run_script(example / "train.py", pulled, tmp_path / "adapter")
-        weights, _ = await convert_model(contributor.reader, project_id, tmp_path / "adapter")
-        (submitted := tmp_path / "weights.safetensors").write_bytes(weights)
-        assert await asyncio.wait_for(enter(devnet, project_id, terms, submitted), PLAY_SECONDS) is Outcome.IMPROVED
 
 
 @pytest.mark.slow
@@ -84,10 +70,10 @@ async def play(devnet: Devnet, folder: Path, source: Path, parameters: Path) -> 
     return await enter(devnet, project_id, terms, parameters)
 
 
-async def publish(devnet: Devnet, folder: Path):
+async def publish(devnet: Devnet, folder: Path, attempt_blocks: int = ATTEMPT_BLOCKS):
     async with open_account(devnet) as owner:
         terms = load_terms(folder, await owner.reader.market.fetch_limits())
-        project_id = await publish_project(owner, load_artefacts(folder), replace(terms, attempt_blocks=ATTEMPT_BLOCKS))
+        project_id = await publish_project(owner, load_artefacts(folder), replace(terms, attempt_blocks=attempt_blocks))
         await wait_for_project_open(owner.reader, project_id)
     return project_id, terms
 

@@ -15,6 +15,7 @@ from devnet.network import Devnet, SpecBuilder, start_services
 from devnet.resume import keep_devnet
 from devnet.running.processes import ProcessSpec
 from devnet.running.progress import Progress
+from tests.kit.publishing import publish_project
 from tests.kit.released_code import LAST_RELEASE, extract_runnable_release
 from tests.kit.simnet.projects import TERMS
 from zarathustra.bus.kafka.access import BusAccess
@@ -24,7 +25,6 @@ from zarathustra.core.messages import CertificateIssued
 from zarathustra.core.types import Topic
 from zarathustra.runtime.records import read_message
 from zarathustra.sdk.network.polling import wait_for_project_open
-from zarathustra.sdk.publishing.owner import publish_project
 
 COLLECT_BLOCKS = 30  # an aggregator waits this long for the third vote, and no longer once it has arrived
 MAX_TASKS = 25  # the new operator performs none of them once in 25,000 runs

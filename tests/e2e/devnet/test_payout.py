@@ -11,10 +11,10 @@ from devnet.demo import IMPROVED, TERMS, submit, wait_for_release
 from devnet.network import Devnet, build_specs, run_devnet
 from devnet.running.processes import ProcessSpec
 from devnet.running.progress import Progress
+from tests.kit.publishing import publish_project
 from tests.kit.simnet.projects import ARTEFACTS, BEST_PARAMETERS
 from zarathustra.core.outcomes import Outcome
 from zarathustra.sdk.network.polling import wait_for_outcome, wait_for_project_open
-from zarathustra.sdk.publishing.owner import publish_project
 from zarathustra.sdk.submissions.contributor import withdraw
 
 RUN_SECONDS = 450.0

@@ -22,6 +22,7 @@ from devnet.accounts import open_account
 from devnet.network import Devnet, run_devnet
 from devnet.running.progress import Progress
 from tests.kit.media import write_rotated_photos
+from tests.kit.publishing import publish_project
 from tools.models import fetch_sentences
 from zarathustra.chain.calls import fetch_head
 from zarathustra.core.competition import Stage
@@ -34,7 +35,6 @@ from zarathustra.sdk.inference.predictor import Predictor
 from zarathustra.sdk.network.client import Client
 from zarathustra.sdk.network.polling import wait_for_project_open, wait_for_time
 from zarathustra.sdk.publishing.folders import load_project
-from zarathustra.sdk.publishing.owner import publish_project
 from zarathustra.sdk.submissions.contributor import withdraw
 from zarathustra.sdk.submissions.tickets import TicketFolder
 

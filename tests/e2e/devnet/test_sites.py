@@ -32,6 +32,7 @@ from devnet.sites import Site
 from devnet.submitting import submit
 from tests.kit.chain.time_travel import skip_to_the_first_turn
 from tests.kit.nginx import find_nginx, serve_nginx
+from tests.kit.publishing import publish_project
 from tests.kit.scoring.artefacts import PYTHON_EVALUATOR
 from tests.kit.signing.certificates import make_certificates
 from tests.kit.simnet.projects import ARTEFACTS
@@ -56,7 +57,6 @@ from zarathustra.sdk.network.client import open_client, open_reader
 from zarathustra.sdk.network.polling import wait_for_outcome, wait_for_project_open, wait_for_time
 from zarathustra.sdk.publishing.flow import share_labels
 from zarathustra.sdk.publishing.folders import load_project
-from zarathustra.sdk.publishing.owner import publish_project
 from zarathustra.sdk.submissions.retrying import log_notice
 from zarathustra.sdk.submissions.tickets import TicketFolder
 from zarathustra.signing.keys import EcdsaSecretKey

@@ -29,6 +29,7 @@ from tests.kit.kubernetes.node import run_node
 from tests.kit.kubernetes.programs import write_kafka
 from tests.kit.kubernetes.prometheus import Prometheus, run_prometheus
 from tests.kit.paths import ROOT
+from tests.kit.publishing import publish_project
 from tests.kit.released_code import TAG_0_8, extract_release_0_8
 from tests.kit.signing.certificates import make_certificates
 from zarathustra.chain.contract_releases import NEWEST
@@ -41,7 +42,6 @@ from zarathustra.core.types import ProjectId
 from zarathustra.sdk.network.client import Client, open_client
 from zarathustra.sdk.network.config import PROCESSOR_ENGINES, Network
 from zarathustra.sdk.network.polling import wait_for_project_open
-from zarathustra.sdk.publishing.owner import publish_project
 from zarathustra.signing.ecdsa import compute_address
 from zarathustra.signing.keys import EcdsaSecretKey
 

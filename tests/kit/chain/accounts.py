@@ -4,6 +4,7 @@ from dataclasses import replace
 
 from devnet.example import load_artefacts
 from tests.kit.chain.market import ACCOUNTS, OWNER, TestMarket, Verdict
+from tests.kit.publishing import publish_project
 from tests.kit.simnet.accounts import build_client
 from tests.kit.simnet.connections import OperatorStore
 from tests.kit.simnet.projects import TERMS as SIMNET_TERMS
@@ -12,7 +13,6 @@ from zarathustra.core.types import ProjectId
 from zarathustra.formats.versions import OPT_IN_FORMATS
 from zarathustra.sdk.network.client import Client
 from zarathustra.sdk.projects.definition import Artefacts, Terms
-from zarathustra.sdk.publishing.owner import publish_project
 from zarathustra.signing.keys import EcdsaSecretKey
 
 TERMS = replace(SIMNET_TERMS, attempt_blocks=20)

@@ -13,6 +13,7 @@ from tests.kit.chain.accounts import open_account
 from tests.kit.chain.anvil import until_mined
 from tests.kit.chain.market import ACCOUNTS, ETHER, OWNER, TestMarket, Verdict
 from tests.kit.drop_box import serve_drop_box
+from tests.kit.publishing import publish_project
 from tests.kit.scoring.artefacts import SQUARE, square_parameters
 from tests.kit.scoring.holdout import TEST_SET, TRAINING_FILE, holdout_evaluator
 from tests.kit.simnet.projects import METADATA
@@ -33,7 +34,6 @@ from zarathustra.sdk.competitions.host.hosting import release_test_set
 from zarathustra.sdk.evaluation.holdout import score_test_set
 from zarathustra.sdk.network.client import Client, Reader
 from zarathustra.sdk.projects.definition import Artefacts, Terms
-from zarathustra.sdk.publishing.owner import publish_project
 from zarathustra.sdk.submissions.tickets import Ticket, TicketFolder
 from zarathustra.signing.ecdsa import compute_address
 from zarathustra.signing.keys import EcdsaSecretKey

@@ -16,6 +16,7 @@ from devnet.running.processes import ProcessSpec
 from devnet.sites import choose_url
 from tests.kit.aggregation.votes import build_proposal, vote_on
 from tests.kit.drill.network import Drill
+from tests.kit.publishing import publish_project
 from tests.kit.waiting import until
 from zarathustra.chain.calls import fetch_head
 from zarathustra.chain.operator_sender import ChainTaskSender
@@ -23,7 +24,6 @@ from zarathustra.core.digests import Domain, input_hash, vote_digest
 from zarathustra.core.errors import Invalid
 from zarathustra.core.messages import CastVote, ConflictFound
 from zarathustra.core.types import Slot
-from zarathustra.sdk.publishing.owner import publish_project
 from zarathustra.signing.backends import FAST, load_backend
 
 

@@ -20,6 +20,7 @@ from tests.kit.people.school import School
 from tests.kit.people.world import URLS, Terms, World
 from tests.kit.scoring.artefacts import square_parameters
 from zarathustra.core.errors import Retry, ZarathustraError
+from zarathustra.core.findings import parse_accept
 from zarathustra.formats.tensor_file import add_metadata
 from zarathustra.sdk.competitions.entrant.joining import open_join_link
 from zarathustra.sdk.competitions.entrant.registration import EntryOptions, enter_competition
@@ -104,7 +105,13 @@ class Term:
         """Invite with a new export. Only new students get a message, because the others have their links."""
         for assignment in self._assignments:
             roster = self._school.export()
-            issued = await invite(self._teacher, assignment.contest.project_id, roster, force=self._force, notify=id)
+            issued = await invite(
+                self._teacher,
+                assignment.contest.project_id,
+                roster,
+                accepted=parse_accept(force=self._force),
+                notify=id,
+            )
             codes = dict(zip(self._school.enrolled, (one.code for one in issued), strict=True))
             assignment.codes = codes | assignment.codes
 

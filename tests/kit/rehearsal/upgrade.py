@@ -145,7 +145,7 @@ class Upgrade:
     def publish_in_the_new_market(self) -> None:
         owner = _connect("owner")
         cubic.create(self.folder / "owner" / "new", network=owner)
-        assert owner.publish(self.folder / "owner" / "new", force=True).project_id == NEW
+        assert owner.publish(self.folder / "owner" / "new", accept=["public-champion"]).project_id == NEW
         self._type("host", JOIN)
         self._host(self._type, COMPETITIONS[1], CLASSES[1])
 

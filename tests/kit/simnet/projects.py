@@ -2,6 +2,7 @@
 
 from dataclasses import dataclass, replace
 
+from tests.kit.publishing import publish_project
 from tests.kit.scoring.artefacts import SQUARE, evaluator, square_parameters
 from tests.kit.simnet.accounts import CONTRIBUTOR_KEYS, ETHER, OWNER_KEY
 from tests.kit.simnet.net import Simnet
@@ -12,7 +13,6 @@ from zarathustra.core.types import Cid, ProjectId, SubmissionIndex, Wei
 from zarathustra.formats.sealed_model import derive_model_key, hash_key, seal_model
 from zarathustra.sdk.network.client import Client
 from zarathustra.sdk.projects.definition import Artefacts, Terms
-from zarathustra.sdk.publishing.owner import publish_project
 from zarathustra.sdk.submissions import contributor
 
 BASELINE = SubmissionIndex(0)

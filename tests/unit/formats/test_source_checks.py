@@ -2,7 +2,7 @@
 
 import pytest
 
-from zarathustra.formats.source_checks import check_encoding, describe_secret
+from zarathustra.formats.source_checks import check_encoding, check_for_secret
 
 RANDOM = "q7Zr" * 9
 
@@ -26,7 +26,8 @@ RANDOM = "q7Zr" * 9
 )
 @pytest.mark.parametrize("encoding", ["utf-8", "utf-16"])
 def test_secret_is_reported_by_its_line_and_not_quoted(secret, encoding):
-    finding = describe_secret("model.py", f'import os\r\nlogin("{secret}")\r\n'.encode(encoding))
+    (found,) = check_for_secret("model.py", f'import os\r\nlogin("{secret}")\r\n'.encode(encoding))
+    finding = str(found)
     assert finding.startswith("The project's model.py has a")
     assert " in line 2, " in finding
     assert secret not in finding
@@ -48,7 +49,7 @@ def test_secret_is_reported_by_its_line_and_not_quoted(secret, encoding):
     ],
 )
 def test_ordinary_code_is_no_secret(line):
-    assert not describe_secret("model.py", line.encode())
+    assert not check_for_secret("model.py", line.encode())
 
 
 @pytest.mark.parametrize("start", ["# coding: raw_unicode_escape", "#!/bin/python\r\f# coding=utf-7", "# coding: none"])
@@ -59,3 +60,9 @@ def test_other_encoding_is_flagged(start):
 @pytest.mark.parametrize("source", ["", "# -*- coding: UTF8 -*-", "\n\n# positional encoding: sine"])
 def test_utf_8_is_not_flagged(source):
     assert not check_encoding("model.py", source)
+
+
+def test_example_token_does_not_hide_a_real_one():
+    example, real = "ghp_" + "x" * 36, "hf_" + "y" * 34
+    (finding,) = check_for_secret("notes.txt", f"{example}\n{example}\n{real}".encode())
+    assert "a GitHub token in line 1, a Hugging Face token in line 3, and publishing" in finding.message

@@ -24,12 +24,13 @@ def test_creation_check_and_prediction_show_their_progress_and_warnings(
         lambda: check_project(folder),
         lambda: load_predictor(folder).predict(rows.assign(**{number: 1e9})),
     )
-    progress = []
+    progress, earlier = [], []
     for call in calls:
         with print_warnings((printed := list[str]()).append):
             warnings = call().warnings
         assert warnings
-        assert [text[:50] for text in printed] == [f"Warning: {warning}"[:50] for warning in warnings]
+        assert [text[:50] for text in printed] == [f"Warning: {one}"[:50] for one in warnings if one not in earlier]
+        earlier += warnings
         out, err = capsys.readouterr()
         assert out == ""
         progress.append(err.partition(" (")[0])

@@ -5,12 +5,18 @@ from collections.abc import Callable, Mapping, Sequence
 from importlib.util import find_spec
 from os import PathLike
 from pathlib import Path
-from typing import Any, Never
+from typing import Any
 
 from zarathustra.authoring.competitions.drafts import Draft
 from zarathustra.authoring.competitions.network_defaults import adapt_options
-from zarathustra.authoring.module_competitions.options import ModuleOptions, list_class_names, list_labels
+from zarathustra.authoring.module_competitions.options import (
+    ModuleOptions,
+    list_class_names,
+    list_labels,
+    parse_module_accept,
+)
 from zarathustra.core.errors import Invalid
+from zarathustra.core.findings import parse_accept
 from zarathustra.core.reasons import Reason
 from zarathustra.drafting.options import Options
 from zarathustra.formats.preprocessing import DataLink
@@ -56,7 +62,7 @@ def create_competition(  # noqa: PLR0913  (the options of `project init`)
     entries: int = 1,
     predictions: bool = False,
     keep: Sequence[str] = (),
-    **unknown: Never,
+    accept: Sequence[str] = (),
 ) -> Draft:
     """Split your data, train a baseline, and write a competition into a folder, as `project init --holdout` does.
 
@@ -111,6 +117,7 @@ def create_competition(  # noqa: PLR0913  (the options of `project init`)
         predictions: Let entrants submit files of predictions instead of models. The table is published with all its
             columns, as a training file and a test file without the target.
         keep: Columns that stay although they give the target away, because they will be known when you predict.
+        accept: The ids of the rules whose findings you accept, such as "weak-baseline". The folder remembers them.
 
     Returns:
         The validation scores, what the prize is likely to buy, and any warnings.
@@ -123,9 +130,6 @@ def create_competition(  # noqa: PLR0913  (the options of `project init`)
         rows = pandas.read_csv("diamonds.csv")
         print(zarathustra.create_competition("diamonds", rows, target="price", deadline="30d", prize="2 ETH"))
     """
-    if unknown:
-        advice = ". For a torch module, call create_module_competition()" if "module" in unknown else ""
-        raise TypeError(f"create_competition() got an unexpected keyword argument {next(iter(unknown))!r}{advice}")
     targets = _list_names(target)
     options = Options(
         deadline=parse_deadline(deadline, now=time.time()),
@@ -156,6 +160,7 @@ def create_competition(  # noqa: PLR0913  (the options of `project init`)
         is_invited=invited,
         entries=entries,
         is_predictions=predictions,
+        accepted=parse_accept(accept),
     )
     settings, connect = find_network(network)
     if find_spec("sklearn") is None:
@@ -201,7 +206,9 @@ def create_module_competition(  # noqa: PLR0913  (the options of `project init -
     tokenizer: str | PathLike[str] | None = None,
     links: Mapping[str, str] | None = None,
     hosted_at: str | None = None,
+    rank: int | None = None,
     after: int | None = None,
+    accept: Sequence[str] = (),
     force: bool = False,
     network: Zarathustra | None = None,
 ) -> Draft:
@@ -210,6 +217,10 @@ def create_module_competition(  # noqa: PLR0913  (the options of `project init -
     Your module is the baseline, and nothing is trained. The hidden test set is written next to the folder. Keep it
     secret and back it up. You can edit the prize in the folder's `terms.toml` before you publish. This function needs
     the extra `torch`.
+
+    For a competition on chats, `module` is a language model's name on Hugging Face, its folder, or a peft model. The
+    rows are then TRL's, in a JSON Lines or Parquet file, a list or a `datasets.Dataset`. Entries are LoRA adapters, and
+    the lowest loss on the assistant's turns wins. That also needs transformers and peft.
 
     Args:
         folder: A new or empty folder.
@@ -258,10 +269,11 @@ def create_module_competition(  # noqa: PLR0913  (the options of `project init -
         links: The SHA-256 hashes of large data files that you host elsewhere, by URL.
         hosted_at: The URL of a folder at which you will host training rows beyond 64 MiB. Their files are written to
             `FOLDER.training`; upload them before you publish. Only a sample and their hashes are published.
+        rank: With chats, the highest rank that an entry's LoRA adapter may have. By default 16.
         after: The number of a finished competition. Its winner is loaded into `module`, its settings are the
             defaults, and its rows are kept out of the test set.
-        force: With `after`, go on although `module` computes something else than the winner, or although the rows
-            of an earlier round are unavailable.
+        accept: The ids of the rules whose findings you accept, such as "weak-baseline". The folder remembers them.
+        force: With `after`, accept "changed-module" and "uncompared-round".
         network: The network that the project must suit. By default that of the profile in use, if there is one.
 
     Returns:
@@ -293,7 +305,7 @@ def create_module_competition(  # noqa: PLR0913  (the options of `project init -
         ignore_index=ignore_index,
         ordered=ordered,
         hosted_at=hosted_at,
-        force=force,
+        rank=rank,
         labels=list_labels(labels),
     )
     targets = _list_names(target)
@@ -309,6 +321,7 @@ def create_module_competition(  # noqa: PLR0913  (the options of `project init -
         group=group,
         metric=metric if loss is None else None,
         has_module=True,
+        accepted=parse_module_accept(accept, force=force, after=after),
         positive_class=None if positive_class is None else str(positive_class),
         dropped=_list_names(drop),
         links=_list_links(links),

@@ -7,6 +7,7 @@ import numpy as np
 from threadpoolctl import threadpool_limits
 
 from zarathustra.core.errors import Invalid
+from zarathustra.core.findings import Finding, Rule
 from zarathustra.datasets.features import Rows
 from zarathustra.drafting.baselines.network_training import THREADS, has_classes
 from zarathustra.drafting.baselines.objectives import fit_constant
@@ -16,22 +17,19 @@ from zarathustra.drafting.baselines.validation import (
     CONSTANT,
     LINEAR,
     OWN,
-    UNTUNED,
     Progress,
     PseudoValues,
     Validation,
 )
-from zarathustra.drafting.findings import WeakBaseline
 from zarathustra.drafting.tensors import INPUT
 from zarathustra.formats.model_file import read_model
 from zarathustra.formats.open_architecture import parse_open_architecture
-from zarathustra.formats.preprocessing import Array, Media, RawPreprocessing, Supervised, is_unscaled
+from zarathustra.formats.preprocessing import Array, Media, Supervised, is_unscaled
 from zarathustra.kinds.registry import get_kind
 from zarathustra.scoring.engines import build_graph
 
 REFERENCES: Final = (CONSTANT, LINEAR, BOOSTED)
 OWN_REMARK: Final = "If your model was trained on these rows, its score is too good, and the estimates are too low."
-MAX_BOOSTED_CLASSES: Final = 20  # each class has its own trees
 MAX_OUTPUT_CELLS: Final = 20_000_000  # rows × classes; fitting holds several arrays of this size
 
 
@@ -39,7 +37,7 @@ def train_baseline(problem: Problem, *, is_linear: bool, progress: Progress) -> 
     """Train a competition's baseline on all public rows, and return it with every candidate's validation scores.
 
     The baseline is the candidate with the best score that the architecture can express, unless `is_linear` is set. If
-    a candidate cannot be converted, the next best takes its place, with a `WeakBaseline` warning.
+    a candidate cannot be converted, the next best takes its place, with an objection.
     """
     with threadpool_limits(THREADS):
         models = get_kind(problem.preprocessing).build_candidates(problem, progress)
@@ -47,7 +45,7 @@ def train_baseline(problem: Problem, *, is_linear: bool, progress: Progress) -> 
         runs = _cross_validate(problem, models, REFERENCES if is_linear else models.names, progress)
         ranked = sorted((name for name in models.eligible if name in runs), key=lambda name: -sum(runs[name]))
         name, *others = [LINEAR] if is_linear else ranked
-        remark, warnings = " ".join([models.remark, *_describe_sampling(problem, models, rows)]).strip(), []
+        remark, findings = " ".join([models.remark, *_describe_sampling(problem, models, rows)]).strip(), []
         while True:
             progress(f"training the baseline ({name}) on {len(rows):,} rows")
             try:
@@ -56,21 +54,16 @@ def train_baseline(problem: Problem, *, is_linear: bool, progress: Progress) -> 
                 if not others:
                     raise
                 finding = f"A better baseline ({name}) could not be converted: {error.message}."
-                warnings.append(WeakBaseline(f"{finding} Pass your own `model` (--model)."))
+                findings.append(Finding(Rule.WEAK_BASELINE, finding, "Pass your own `model` (--model)."))
                 name, *others = others
             else:
-                return baseline, Validation(len(problem.validation_rows), runs, name, remark, warnings)
+                return baseline, Validation(len(problem.validation_rows), runs, name, remark, findings)
 
 
 def explain_weak_baseline(fitted: Supervised) -> str:
     """Return why any usual model beats the best baseline that we can train on such data, or an empty text."""
     if isinstance(fitted, Media) and is_unscaled(fitted):
         return "The baseline is only a linear model, so a fine-tuned network is likely to win the whole prize."
-    if isinstance(fitted, RawPreprocessing) and len(fitted.target.classes) > MAX_BOOSTED_CLASSES:
-        return (
-            f"With more than {MAX_BOOSTED_CLASSES} classes, the baseline is only a linear model, so boosted trees are "
-            "likely to win the whole prize."
-        )
     return ""
 
 
@@ -123,8 +116,6 @@ def _cross_validate(
         return models.predict(name, training, validation)
 
     names = [name for name in names if name in models.names]
-    if len(problem.preprocessing.target.classes) > MAX_BOOSTED_CLASSES:
-        names = [name for name in names if name not in (BOOSTED, UNTUNED)]
     runs = {}
     for number, name in enumerate(names, start=1):
         progress(f"validating: {name} ({number} of {len(names)})")

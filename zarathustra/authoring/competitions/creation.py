@@ -6,10 +6,11 @@ from pathlib import Path
 from typing import Any, Final, cast
 
 from zarathustra.authoring.competitions.baseline import explain_weak_baseline, train_baseline, validate_own_model
-from zarathustra.authoring.competitions.drafts import Draft, build_draft, write_draft
+from zarathustra.authoring.competitions.drafts import Draft, build_draft, review_draft, write_draft
 from zarathustra.authoring.competitions.hidden_rows import (
     build_problem,
     check_test_set,
+    check_texts,
     describe_rows,
     describe_test_set,
     encode_leaderboard,
@@ -20,6 +21,7 @@ from zarathustra.authoring.competitions.prediction_baseline import predict_test_
 from zarathustra.authoring.competitions.split_table import keep_title, save_split
 from zarathustra.authoring.templates.descriptions import build_default_title, describe_inputs, describe_project
 from zarathustra.core.errors import Invalid
+from zarathustra.core.findings import Finding, Rule
 from zarathustra.core.reasons import Reason
 from zarathustra.datasets.features import take_rows
 from zarathustra.datasets.sources import Table
@@ -28,7 +30,7 @@ from zarathustra.datasets.tokens import is_text_file
 from zarathustra.drafting.baselines.extreme_targets import leave_out_extreme_targets
 from zarathustra.drafting.baselines.problem import Problem
 from zarathustra.drafting.baselines.validation import Validation, require_useful_own_model, warn_about_useless_baseline
-from zarathustra.drafting.findings import BaselineWarning, WeakBaseline, refuse_unless_class
+from zarathustra.drafting.findings import review_findings
 from zarathustra.drafting.labels import Encoded, check_target_precision, leave_out_absent_classes
 from zarathustra.drafting.leakage import warn_about_leakage
 from zarathustra.drafting.memory import explaining_memory_errors
@@ -85,8 +87,12 @@ def build_competition(data: Path | Any, options: Options) -> Draft:
     """Split the data, fit the preprocessing and a baseline on the public part, and propose terms.
 
     `data` is a path or a table in memory, as `load_table` takes it. Apart from its secrets, the result depends only on
-    the data and the options. Raises Invalid(BAD_DATA | BAD_SETTING) with the cause.
+    the data and the options. Raises Invalid(BAD_DATA | BAD_SETTING) with the cause, or Refusal.
     """
+    return review_draft(_build_draft_of_any_kind(data, options), options)
+
+
+def _build_draft_of_any_kind(data: Path | Any, options: Options) -> Draft:
     if options.takes_predictions:
         return build_draft(build_prediction_parts(data, options, predict_test_file), options)
     if options.holdout == 1:
@@ -95,31 +101,31 @@ def build_competition(data: Path | Any, options: Options) -> Draft:
         options.progress(f"reading {data.name}")
         if options.target is None and not data.is_dir() and (options.tokenizer or is_text_file(data)):
             parts = build_text_parts(data, options)
-            warnings = [*parts.warnings, *_object_to_default_baseline(BIGRAMS, options)]
-            return build_draft(replace(parts, warnings=warnings), options)
+            findings = [*parts.findings, *_object_to_default_baseline(BIGRAMS, options)]
+            return build_draft(replace(parts, findings=findings), options)
     table, keys = load_table_and_split_keys(data, options)
     title = build_default_title(table, data) if isinstance(data, Path) else table.target
     draft = build_draft(build_row_parts(table, keys, options, title=title), options)
-    return draft if options.model is None else _check_own_model(draft, options)
+    return draft if options.model is None else _check_own_model(draft)
 
 
-def _check_own_model(draft: Draft, options: Options) -> Draft:
-    """Refuse the owner's model if it beats a constant, but would be much better if it were read in another way."""
+def _check_own_model(draft: Draft) -> Draft:
+    """Object to the owner's model if it beats a constant, but would be much better if it were read in another way."""
     check = check_labels(replace(draft.artefacts, parameters=b""), draft.artefacts.parameters)
     if check is None or not check.problem:
         return draft
-    findings = refuse_unless_class([f"Check your model: {check.problem}."], options)
-    return replace(draft, warnings=[*map(WeakBaseline, findings), *draft.warnings])
+    finding = Finding(Rule.MISREAD_BASELINE, f"Check your model: {check.problem}.")
+    return replace(draft, findings=[finding, *draft.findings])
 
 
-def _object_to_default_baseline(weakness: str, options: Options) -> list[str]:
+def _object_to_default_baseline(weakness: str, options: Options) -> list[Finding]:
     is_unintended = bool(weakness) and options.baseline == "best" and not options.is_class
-    return [WeakBaseline(f"{weakness} {TRAIN_FIRST}")] if is_unintended else []
+    return [Finding(Rule.WEAK_BASELINE, weakness, TRAIN_FIRST)] if is_unintended else []
 
 
 def build_row_parts(table: Table, keys: Array | None, options: Options, *, title: str) -> Parts:
     """Build the files of a competition on labelled rows. `keys` are the rows' groups or times."""
-    layout, sides, copy_warnings = lay_out_within_limits(table, keys, options)
+    layout, sides, copy_findings = lay_out_within_limits(table, keys, options)
     fitted, training = layout.preprocessing, layout.training
     notes = {**describe_inputs(layout.features), **_describe_labels(fitted), **layout.features.notes}
     notes |= layout.split.notes
@@ -127,10 +133,12 @@ def build_row_parts(table: Table, keys: Array | None, options: Options, *, title
     evaluator = leave_out_absent_classes(layout.evaluator, hidden, fitted.target.classes, notes)
     problem = build_problem(layout.architecture, fitted, training, evaluator, layout.folds)
     used = set(get_kind(fitted).input_names)
-    warnings = [*copy_warnings, *refuse_unless_class(_check_targets(table, layout, used, options), options)]
+    findings = [*copy_findings, *_check_targets(table, layout, used, options), *check_texts(fitted, table.columns)]
+    if options.model is None:  # training takes long, and adds no finding that stops creation
+        review_findings(findings, options)
     check_test_set(problem, hidden, notes, min_rows=options.min_hidden_rows)
-    baseline, validation, baseline_warnings = _choose_baseline(problem, layout, options, notes)
-    warnings += [*baseline_warnings, *warn_about_unused_texts(table, list_unused_texts(table, used))]
+    baseline, validation, baseline_findings = _choose_baseline(problem, layout, options, notes)
+    findings += [*baseline_findings, *warn_about_unused_texts(table, list_unused_texts(table, used))]
     if training.stored_rows < len(training.targets):
         notes["operators' copy"] = f"the last {training.stored_rows:,} public images; entrants get all as files"
     attachments: dict[str, bytes] = {}
@@ -149,14 +157,14 @@ def build_row_parts(table: Table, keys: Array | None, options: Options, *, title
         test_set=hidden.to_file(),
         validation=validation,
         notes=describe_rows(training, hidden, options) | notes,
-        warnings=warnings,
+        findings=findings,
         attachments=attachments,
         leaderboard=encode_leaderboard(problem, take_rows(layout.columns, layout.split.leaderboard), table.target),
         split_lines=replace(sides.renumber(table.lines), files=table.files) if is_new_split else None,
     )
 
 
-def _check_targets(table: Table, layout: Layout, used: Collection[str], options: Options) -> list[str]:
+def _check_targets(table: Table, layout: Layout, used: Collection[str], options: Options) -> list[Finding]:
     """Return a finding for each target that float32 blurs, or that the `used` columns give away."""
     fitted = layout.preprocessing
     targets = {name: table.columns[name] for name in (table.target, *list_targets(fitted)[1:])}
@@ -165,23 +173,24 @@ def _check_targets(table: Table, layout: Layout, used: Collection[str], options:
         return findings
     inputs = {name: values for name, values in table.columns.items() if clean_text(name) in used}
     has_classes = bool(fitted.target.classes)
-    return findings + warn_about_leakage(inputs, targets, layout.split, has_classes=has_classes, is_meant=options.keeps)
+    leaks = warn_about_leakage(inputs, targets, layout.split, has_classes=has_classes, is_meant=options.keeps)
+    return findings + Finding.each(Rule.LEAKED_TARGET, leaks)
 
 
 def _choose_baseline(
     problem: Problem, layout: Layout, options: Options, notes: dict[str, str]
-) -> tuple[bytes, Validation, list[str]]:
-    """Return the owner's model or a trained one, its validation scores, and warnings about it."""
+) -> tuple[bytes, Validation, list[Finding]]:
+    """Return the owner's model or a trained one, its validation scores, and findings about it."""
     if baseline := layout.own_model:
         validation = validate_own_model(problem, baseline, options.progress)
         require_useful_own_model(validation)
-        warnings: list[str] = [WeakBaseline(LOCAL_TIMES)] if CONVERTED_TO_UTC in layout.features.notes else []
+        findings = [Finding(Rule.LOCAL_TIMES, LOCAL_TIMES)] if CONVERTED_TO_UTC in layout.features.notes else []
     else:
         problem, is_linear = leave_out_extreme_targets(problem, notes), options.baseline == "linear"
         baseline, validation = train_baseline(problem, is_linear=is_linear, progress=options.progress)
         weakness = explain_weak_baseline(layout.preprocessing)
-        warnings = [*validation.warnings, *_object_to_default_baseline(weakness, options)]
-    return baseline, validation, [*warnings, *map(BaselineWarning, warn_about_useless_baseline(validation))]
+        findings = [*validation.findings, *_object_to_default_baseline(weakness, options)]
+    return baseline, validation, [*findings, *warn_about_useless_baseline(validation)]
 
 
 def _describe_labels(fitted: Supervised) -> dict[str, str]:

@@ -21,6 +21,7 @@ from zarathustra.authoring.competitions.margins import (
 )
 from zarathustra.authoring.templates.folders import write_competition
 from zarathustra.core.errors import Invalid
+from zarathustra.core.findings import Finding, Rule, summarize
 from zarathustra.core.formatting.amounts import ETH, Token, format_ether
 from zarathustra.core.formatting.rows import format_rows
 from zarathustra.core.limits import MAX_DATA_BYTES
@@ -30,7 +31,7 @@ from zarathustra.core.types import Micro, Wei
 from zarathustra.datasets.arrays import select_rows
 from zarathustra.datasets.splits import Split
 from zarathustra.drafting.baselines.validation import Validation
-from zarathustra.drafting.findings import BaselineWarning, WeakBaseline
+from zarathustra.drafting.findings import review_findings
 from zarathustra.drafting.options import LICENCE, Options, Secrets
 from zarathustra.drafting.parts import Parts, find_scoring_problem
 from zarathustra.files.arrays import decode_arrays
@@ -46,12 +47,12 @@ from zarathustra.relaying.public_split import choose_step, round_score
 from zarathustra.scoring.holdout import OUT_OF_RANGE, compute_lower_bound
 from zarathustra.sdk.competitions.entry_rules import describe_entry_rules
 from zarathustra.sdk.competitions.sealing import seal_leaderboard
-from zarathustra.sdk.projects.creation_warnings import save_creation_warnings
 from zarathustra.sdk.projects.defaults import choose_fee, compute_scoring_work, count_attempt_blocks
 from zarathustra.sdk.projects.definition import Artefacts
 from zarathustra.sdk.projects.fees import check_fees, check_gas, compute_fee, describe_coverage
 from zarathustra.sdk.projects.folder import DATA
 from zarathustra.sdk.projects.prize_and_bond import MIN_FULL_GAIN, GuaranteedPrize, compute_loss, derive_prize
+from zarathustra.sdk.projects.saved_findings import remember_accepted, save_findings
 from zarathustra.sdk.projects.terms_templates import (
     MAX_REWARD,
     Prize,
@@ -78,7 +79,7 @@ NOT_GUARANTEED: Final = (
     "against luck. Hide more rows, or pass `invited=True` (--invited)."
 )
 
-Offer = tuple[Prize | GuaranteedPrize, bytes, list[str]]  # the reward rule, the text of terms.toml, and warnings
+Offer = tuple[Prize | GuaranteedPrize, bytes, list[Finding]]  # the reward rule, the text of terms.toml, and findings
 
 
 @dataclass(frozen=True)
@@ -102,7 +103,7 @@ class Draft:
             Its `min_gain` is the smallest gain that wins.
         token: The currency of the prize. Its `format` shows an amount.
         notes: How the data was read and split, by topic.
-        warnings: Problems to look at before you publish.
+        findings: Problems to look at before you publish, each with its rule.
         leaderboard_labels: The secret labels of the public leaderboard's rows. Empty if there is no leaderboard.
     """
 
@@ -115,7 +116,7 @@ class Draft:
     provable_gain: Micro
     prize: Prize | GuaranteedPrize
     notes: Mapping[str, str]
-    warnings: Sequence[str]
+    findings: Sequence[Finding]
     token: Token = ETH
     leaderboard_labels: bytes = field(default=b"", repr=False)
     split_lines: Split | None = field(default=None, repr=False, compare=False)
@@ -123,8 +124,12 @@ class Draft:
     def __str__(self) -> str:
         scores = {one.model: self.measure.format_score(one.score) for one in self.estimates}
         scores[self.validation.baseline] += " (the baseline)"
-        warnings = {"warnings": "\n".join(self.warnings)} if self.warnings else {}
-        return format_rows({**self.notes, **scores, "prize": self.describe_gains(), **warnings})
+        return format_rows({**self.notes, **scores, "prize": self.describe_gains(), **summarize(self.findings)})
+
+    @property
+    def warnings(self) -> list[str]:
+        """The findings as sentences."""
+        return list(map(str, self.findings))
 
     def describe_gains(self) -> str:
         """Return a paragraph on how much better than the baseline a model must be to get paid."""
@@ -199,19 +204,19 @@ def build_draft(parts: Parts, options: Options) -> Draft:
     provable = _estimate_provable_gain(validation, margins, measure)
     fee, luck = _choose_fee(parts, options), None
     if options.prize is not None and options.has_module:
-        prize, terms, warnings = _offer_module_prize(options, measure, baseline, parts.muting_gain, fee)
+        prize, terms, findings = _offer_module_prize(options, measure, baseline, parts.muting_gain, fee)
     elif options.prize is not None:
         options.progress("estimating what luck can gain")
         luck = measure_luck(spec, parts, test_set, options)
-        prize, terms, warnings = _offer_prize(options, measure, baseline, luck.margin, fee)
+        prize, terms, findings = _offer_prize(options, measure, baseline, luck.margin, fee)
     elif options.is_invited:
-        prize, terms, warnings = _offer_no_prize(options, fee)
+        prize, terms, findings = _offer_no_prize(options, fee)
     else:
-        prize, terms, warnings = _offer_proven_gain(parts, options, measure, baseline, provable, fee)
-    warnings += check_gas(fee, options.token, options.gas)
+        prize, terms, findings = _offer_proven_gain(parts, options, measure, baseline, provable, fee)
+    findings += check_gas(fee, options.token, options.gas)
     if choose_prize(measure, baseline).full_gain == MIN_FULL_GAIN:
         is_intended = options.has_module or bool(options.kept)
-        warnings.append(BaselineWarning(ALMOST_PERFECT) if is_intended else WeakBaseline(ALMOST_PERFECT))
+        findings.append(Finding(Rule.LITTLE_TO_WIN if is_intended else Rule.PERFECT_BASELINE, ALMOST_PERFECT))
 
     metadata = _complete_metadata(parts.metadata, options, secrets, baseline=baseline, margin=provable)
     metadata = link_preprocessing(metadata, compute_cid(preprocessing) if preprocessing else None)
@@ -242,18 +247,24 @@ def build_draft(parts: Parts, options: Options) -> Draft:
         provable,
         prize,
         {**parts.notes, **_describe_leaderboard(parts, options), **rules},
-        [*parts.warnings, *warnings],
+        [*parts.findings, *findings],
         options.token,
         labels,
         parts.split_lines,
     )
 
 
+def review_draft(draft: Draft, options: Options) -> Draft:
+    """Raise Refusal if any finding stops creation. Otherwise return the draft without the accepted warnings."""
+    return replace(draft, findings=review_findings(draft.findings, options))
+
+
 def write_draft(folder: Path, draft: Draft, options: Options) -> None:
     """Write a competition's public files into an empty folder, and its secret ones beside it."""
     secrets = {"test_set": draft.test_set, "leaderboard_labels": draft.leaderboard_labels}
     write_competition(folder, draft.artefacts, terms=draft.terms, drop_box=options.drop_box, **secrets)
-    save_creation_warnings(folder, draft.warnings, about=[DATA])
+    save_findings(folder, draft.findings, about=[DATA])
+    remember_accepted(folder, options.accepted)
 
 
 def _require_defined_metric(spec: ProjectSpec, parts: Parts) -> None:
@@ -325,26 +336,26 @@ def _complete_metadata(metadata: bytes, options: Options, secrets: Secrets, *, b
 
 
 def _offer_prize(options: Options, measure: Measure, baseline: Micro, margin: Micro, fee: Wei) -> Offer:
-    """Return the owner's prize with its guaranteed share and margin, the `terms.toml` that offers it, and warnings."""
+    """Return the owner's prize with its guaranteed share and margin, the `terms.toml` that offers it, and findings."""
     loss = compute_loss(measure, baseline)
     widened = replace(options, full_gain=widen_full_gain(options.full_gain, margin, loss))
-    prize, terms, warnings = _write_prize(widened, measure, baseline, margin, fee)
+    prize, terms, findings = _write_prize(widened, measure, baseline, margin, fee)
     if options.guaranteed not in (GUARANTEED, limit_guarantee(options.guaranteed, margin)):
-        warnings.append(NOT_GUARANTEED)
-    return prize, terms, warnings
+        findings.append(Finding(Rule.DROPPED_GUARANTEE, NOT_GUARANTEED))
+    return prize, terms, findings
 
 
 def _offer_module_prize(options: Options, measure: Measure, baseline: Micro, muting_gain: Micro, fee: Wei) -> Offer:
     margin = Micro(choose_module_margin(compute_loss(measure, baseline)) + muting_gain)
-    prize, terms, warnings = _write_prize(options, measure, baseline, margin, fee)
+    prize, terms, findings = _write_prize(options, measure, baseline, margin, fee)
     if options.guaranteed != limit_guarantee(options.guaranteed, margin):
-        warnings.append(warn_about_lost_guarantee(margin, measure))
-    return prize, terms, warnings if options.is_proven else [*warnings, UNPROVEN]
+        findings.append(Finding(Rule.DROPPED_GUARANTEE, warn_about_lost_guarantee(margin, measure)))
+    return prize, terms, findings if options.is_proven else [*findings, Finding(Rule.UNPROVEN_GAIN, UNPROVEN)]
 
 
 def _write_prize(
     options: Options, measure: Measure, baseline: Micro, margin: Micro, fee: Wei
-) -> tuple[GuaranteedPrize, bytes, list[str]]:
+) -> tuple[GuaranteedPrize, bytes, list[Finding]]:
     token = options.token
     shares = {"guaranteed": limit_guarantee(options.guaranteed, margin), "full_gain": options.full_gain}
     amount = token.parse(str(options.prize))
@@ -372,7 +383,7 @@ def _choose_fee(parts: Parts, options: Options) -> Wei:
 def _offer_proven_gain(
     parts: Parts, options: Options, measure: Measure, baseline: Micro, margin: Micro, fee: Wei
 ) -> Offer:
-    """Return the default prize for a proven gain, the `terms.toml` that offers it, and warnings."""
+    """Return the default prize for a proven gain, the `terms.toml` that offers it, and findings."""
     prize, samples = choose_prize(measure, baseline), _count_samples(parts)
     blocks = count_attempt_blocks(
         parts.architecture, samples=samples, rounds=BLOCKS, block_seconds=options.block_seconds
@@ -382,7 +393,8 @@ def _offer_proven_gain(
         return prize, terms, []
     warning = "An entry would have to halve the baseline's loss to be paid, so there may be no winner. Hide more rows"
     is_coarse = metrics.get_metric(measure.metric).uses_top_class
-    return prize, terms, [warning + (", or use `metric='log-loss'` (--metric log-loss)." if is_coarse else ".")]
+    warning += ", or use `metric='log-loss'` (--metric log-loss)." if is_coarse else "."
+    return prize, terms, [Finding(Rule.LITTLE_TO_WIN, warning)]
 
 
 def _count_samples(parts: Parts) -> int:

@@ -6,6 +6,7 @@ from typing import Any, Final
 import numpy as np
 
 from zarathustra.core.errors import Invalid
+from zarathustra.core.findings import Finding
 from zarathustra.core.promotion import mean_score
 from zarathustra.core.reasons import Reason
 from zarathustra.datasets.features import format_count, take_rows
@@ -19,10 +20,12 @@ from zarathustra.formats.evaluators.holdout import MIN_ROWS
 from zarathustra.formats.metadata import clean_text
 from zarathustra.formats.preprocessing import (
     Columns,
+    Media,
     Supervised,
     apply_preprocessing,
     match_categories,
 )
+from zarathustra.formats.source_checks import check_for_secret
 from zarathustra.formats.spec import ProjectSpec
 from zarathustra.formats.strict_json import encode_document
 from zarathustra.kinds.registry import get_kind
@@ -107,3 +110,11 @@ def describe_test_set(
         score = spec.measure.format_score(mean_score(validation.runs[validation.baseline]))
         text += f" The baseline's validation score is {score}."
     return clean_text(text)
+
+
+def check_texts(fitted: Supervised, columns: Columns) -> list[Finding]:
+    """Search a competition's sentences for secrets. `check` cannot, because the hidden ones are stored as tokens."""
+    if not isinstance(fitted, Media):
+        return []
+    texts = "\n".join(value for value in columns[fitted.name] if isinstance(value, str))
+    return check_for_secret(f"column {fitted.name!r}", texts.encode(errors="replace"))

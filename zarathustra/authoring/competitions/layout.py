@@ -13,6 +13,7 @@ from zarathustra.authoring.templates.ceilings import (
     import_own_model,
 )
 from zarathustra.core.errors import Invalid
+from zarathustra.core.findings import Finding
 from zarathustra.core.reasons import Reason
 from zarathustra.datasets.categories import list_categories
 from zarathustra.datasets.features import Features, Rows, drop_columns, find_labelled_rows, is_classification, take_rows
@@ -95,10 +96,12 @@ class _Labelled:
         return self.inputs[self.rows], hash_column(self.table.columns[self.table.target])[self.rows]
 
 
-def lay_out_within_limits(table: Table, keys: Array | None, options: Options) -> tuple[Layout, Split, Sequence[str]]:
+def lay_out_within_limits(
+    table: Table, keys: Array | None, options: Options
+) -> tuple[Layout, Split, Sequence[Finding]]:
     """Split and encode a table. The limit on hidden rows depends on the features, which depend on the split.
 
-    Also returns the split with the copies of public rows, which the layout's own leaves out, and warnings.
+    Also returns the split with the copies of public rows, which the layout's own leaves out, and findings.
     """
     labelled, most = _select_labelled(table, keys, options), MAX_ROWS
     rows, classes, options, inputs = labelled.rows, labelled.classes, labelled.options, labelled.inputs
@@ -118,12 +121,12 @@ def lay_out_within_limits(table: Table, keys: Array | None, options: Options) ->
         else:
             sides = keep_split(rows, table.subsets, keys, options, inputs=inputs, most=most, outputs=outputs, seed=seed)
         require_training_rows(sides, options.minimums.training_rows)
-        split, warnings = leave_out_copies(sides, inputs, labels, options)
+        split, findings = leave_out_copies(sides, inputs, labels, options)
         layout = _lay_out(labelled, split, tokenizer)
         rows_and_bytes = {"rows": layout.training.stored_rows, "row_bytes": layout.training.row_bytes}
         allowed = count_scorable_rows(layout.architecture, layout.evaluator, **rows_and_bytes)
         if len(split.hidden) <= allowed:
-            return layout, sides, warnings
+            return layout, sides, findings
         most = min(allowed, most - 1)
 
 

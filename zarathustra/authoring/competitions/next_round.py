@@ -11,12 +11,13 @@ import numpy as np
 from safetensors.numpy import load
 
 from zarathustra.authoring.competitions.baseline import validate_references
-from zarathustra.authoring.competitions.drafts import Draft, build_draft, write_draft
+from zarathustra.authoring.competitions.drafts import Draft, build_draft, review_draft, write_draft
 from zarathustra.authoring.competitions.finished_round import FinishedRound, fetch_finished_round
 from zarathustra.authoring.competitions.hidden_rows import (
     TEST_SET_IS,
     build_problem,
     check_test_set,
+    check_texts,
     describe_rows,
     describe_test_set,
     encode_leaderboard,
@@ -26,6 +27,7 @@ from zarathustra.authoring.competitions.split_table import save_split
 from zarathustra.authoring.templates.ceilings import upgrade_ops
 from zarathustra.authoring.templates.folders import upgrade_engine
 from zarathustra.core.errors import Invalid
+from zarathustra.core.findings import Finding
 from zarathustra.core.limits import MAX_DATA_BYTES
 from zarathustra.core.reasons import Reason
 from zarathustra.datasets.features import HEADER_BYTES, Rows, take_rows
@@ -116,7 +118,7 @@ def init_next_round(folder: Path, last: FinishedRound, data: Path, options: Opti
         parts = _build_next_round_from_text(last, fitted, data, options)
     else:
         parts = _build_next_round_from_rows(last, fitted, data, options)
-    draft = build_draft(parts, replace(options, secrets=load_secrets(folder)))
+    draft = review_draft(build_draft(parts, replace(options, secrets=load_secrets(folder))), options)
     draft = save_split(folder, data, draft, options)
     write_draft(folder, draft, options)
     return draft
@@ -142,7 +144,8 @@ def _build_next_round_from_rows(last: FinishedRound, fitted: Supervised, data: P
     else:
         sides = keep_split(rows, marks.subsets, keys, options, inputs=inputs, most=allowed, outputs=outputs, seed=seed)
     is_new_split = len(marks.lines) > 0 and marks.subsets is None and len(sides.public) > 0
-    split, warnings = _leave_out_known_rows(sides, inputs, labels, known, options)
+    split, findings = _leave_out_known_rows(sides, inputs, labels, known, options)
+    findings += check_texts(fitted, columns)
     notes |= split.notes
     if fitted.group:  # without --group, each new row is a group of its own
         groups = keys if options.group and keys is not None else np.arange(len(columns[target]))
@@ -173,7 +176,7 @@ def _build_next_round_from_rows(last: FinishedRound, fitted: Supervised, data: P
         training=training.to_file(),
         test_set=hidden.to_file(),
         notes=describe_rows(training, hidden, options) | notes,
-        warnings=warnings,
+        findings=findings,
         leaderboard=encode_leaderboard(problem, take_rows(columns, split.leaderboard), target),
         attachments=attachments,
         split_lines=sides.renumber(marks.lines) if is_new_split else None,
@@ -200,15 +203,15 @@ def _hash_new_rows(fitted: Supervised, columns: Columns, rows: Rows) -> tuple[Ar
 
 def _leave_out_known_rows(
     split: Split, inputs: Array, labels: Array, known: Encoded, options: Options
-) -> tuple[Split, list[str]]:
+) -> tuple[Split, list[Finding]]:
     """Run `leave_out_copies` with the last round's rows among the public ones."""
     old_rows = len(inputs) + np.arange(len(known.targets))
     inputs = np.append(inputs, hash_column(known.inputs))
     labels = np.append(labels, hash_column(known.targets.reshape(len(old_rows), -1)[:, 0]))
-    found, warnings = leave_out_copies(
+    found, findings = leave_out_copies(
         replace(split, public=np.append(split.public, old_rows)), inputs, labels, options
     )
-    return replace(found, public=split.public), warnings
+    return replace(found, public=split.public), findings
 
 
 def _extend_originals(
@@ -236,7 +239,7 @@ def _build_next_round_from_text(last: FinishedRound, fitted: TextPreprocessing, 
     public, hidden = split_text(fitted, text.tokens, options.holdout, most=allowed)
     public = np.concatenate([old[TEXT], released[TEXT], public])
     notes = dict(text.notes)
-    hidden, warnings = leave_out_repeats(public, hidden, fitted.length, notes, options)
+    hidden, findings = leave_out_repeats(public, hidden, fitted.length, notes)
     training, test_set = encode_text(fitted, public, tokenizer), encode_text(fitted, hidden)
     unit = last.artefacts.spec.evaluator.goals[0].unit
     references = validate_counts(old[TEXT], released[TEXT], fitted, unit=unit)
@@ -246,7 +249,7 @@ def _build_next_round_from_text(last: FinishedRound, fitted: TextPreprocessing, 
         training=training,
         test_set=test_set,
         notes={"sequences": f"{training.rows:,} public, {test_set.rows:,} hidden", **notes},
-        warnings=warnings,
+        findings=[*text.secrets, *findings],
     )
 
 

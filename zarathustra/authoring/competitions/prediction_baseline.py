@@ -50,7 +50,7 @@ def predict_test_file(training: Path, test: Path, options: Options) -> TrainedBa
         values = np.stack([1 - shares, shares], axis=2)
     else:
         values = outputs
-    weakness = explain_weak_baseline(fitted) or " ".join(validation.warnings)
+    weakness = explain_weak_baseline(fitted) or " ".join(map(str, validation.findings))
     return TrainedBaseline(validation.baseline, values, fitted.target.classes or tag_classes, weakness)
 
 

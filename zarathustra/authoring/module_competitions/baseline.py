@@ -20,6 +20,7 @@ from zarathustra.authoring.module_competitions.rows import Rows
 from zarathustra.authoring.module_competitions.targets import describe_classes
 from zarathustra.converters.modules import ConvertedModule
 from zarathustra.core.errors import Invalid
+from zarathustra.core.findings import Finding
 from zarathustra.core.promotion import mean_score
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Micro
@@ -48,7 +49,7 @@ def score_baseline(job: Job, rows: Rows, converted: ConvertedModule, metadata: b
     outputs = None if "positions" in evaluator else scoring.run_in_torch(pipeline, fit.hidden)
     evaluator = _complete_evaluator(job, fit, outputs)
     spec = ProjectSpec(architecture=fit.architecture, evaluator=encode_document(evaluator), preprocessing=b"")
-    in_torch, doubts = scoring.score_in_torch(pipeline, spec, test_set.content, fit.hidden, outputs, options)
+    in_torch, doubts = scoring.score_in_torch(pipeline, spec, test_set.content, fit.hidden, outputs)
     options.progress("scoring it as operators will")
     scores = scoring.score_as_operators(spec, converted, test_set.content, in_torch)
 
@@ -66,7 +67,7 @@ def score_baseline(job: Job, rows: Rows, converted: ConvertedModule, metadata: b
         test_set=test_set,
         validation=Validation(test_set.rows, {OWN: scores}, OWN, is_on_test_set=True),
         notes={**fit.notes, **notes, **counting.notes, **about_muting, **rows.notes, **division.notes},
-        warnings=[*division.warnings, *about_loss, *doubts, *counting.warnings],
+        findings=[*division.findings, *about_loss, *doubts, *counting.findings],
         muting_gain=muting_gain,
         leaderboard=_to_leaderboard(pipeline, division.leaderboard),
     )
@@ -97,14 +98,12 @@ def _measure_muting(job: Job, spec: ProjectSpec, hidden: Arrays, outputs: Array 
     return gain, {"muting": f"never predicting absent or rare classes gains {shown}, which is added to the margin"}
 
 
-def _check_loss(job: Job, rows: Rows) -> list[str]:
+def _check_loss(job: Job, rows: Rows) -> list[Finding]:
     if job.pipeline.loss is None:
         return []
     # The check swaps the predictions of neighbouring rows, which resemble each other in the owner's order.
     shuffled = select_rows(rows.test, rows.chosen.positions)
-    return scoring.check_loss(
-        job.pipeline, shuffled, job.options, is_higher_better=bool(job.module_options.higher_is_better)
-    )
+    return scoring.check_loss(job.pipeline, shuffled, is_higher_better=bool(job.module_options.higher_is_better))
 
 
 def _complete_evaluator(job: Job, fit: Fit, outputs: Array | None) -> dict[str, Any]:

@@ -8,6 +8,7 @@ import numpy as np
 
 from zarathustra.authoring.module_competitions.pipeline import Pipeline
 from zarathustra.core.errors import Invalid
+from zarathustra.core.findings import Finding, Rule
 from zarathustra.core.reasons import Reason
 from zarathustra.datasets.arrays import Arrays, count_rows
 from zarathustra.drafting.labels import RARE_ROWS, abbreviate_classes, describe_absent_classes, list_rare_classes
@@ -30,7 +31,7 @@ class Counting:
 
     evaluator: Mapping[str, Any]
     notes: Mapping[str, str] = field(default_factory=dict)
-    warnings: Sequence[str] = ()
+    findings: Sequence[Finding] = ()
 
 
 def parse_draft(evaluator: Mapping[str, Any]) -> Evaluator:
@@ -118,7 +119,7 @@ def choose_labels(
     rare = set() if keeps_rare else _choose_rare_labels(goal, rows)
     counted = [number for number in defined if number not in rare]
     counted_rows = {names[number]: size for number, size in rows.items() if number not in rare}
-    warnings = _check_rare_labels(goal, counted_rows, may_refuse=not keeps_rare)
+    findings = _check_rare_labels(goal, counted_rows, may_refuse=not keeps_rare)
 
     notes = {"labels": f"{abbreviate_classes([names[number] for number in counted])} count"} if goal.labels else {}
     if rare:
@@ -126,15 +127,15 @@ def choose_labels(
         notes["too rare"] = f"{listed} do not count, because luck would decide them. `labels` can list them"
     undefined = [names[number] for number in sorted({*wanted} - {*defined})]
     if not undefined:
-        return Counting(_add_list(evaluator, counted) if rare else evaluator, notes, warnings)
+        return Counting(_add_list(evaluator, counted) if rare else evaluator, notes, findings)
     if len(counted) > MAX_LISTED_LABELS:
         obstacle = f"They cannot be left out, because an evaluator lists at most {MAX_LISTED_LABELS:,} classes"
         warning = f"{describe_absent_classes(undefined, goal.definition)} {obstacle}. Add such rows, or merge classes."
-        return Counting(evaluator, notes, [warning, *warnings])
+        return Counting(evaluator, notes, [Finding(Rule.RARE_LABELS, warning), *findings])
     notes["not counted"] = _explain_undefined(goal, undefined)
     if goal.labels:
-        warnings.append(f"These of your `labels` do not count: {notes['not counted']}.")
-    return Counting(_add_list(evaluator, counted), notes, warnings)
+        findings.append(Finding(Rule.RARE_LABELS, f"These of your `labels` do not count: {notes['not counted']}."))
+    return Counting(_add_list(evaluator, counted), notes, findings)
 
 
 def _choose_rare_labels(goal: Goal, rows: Mapping[int, int]) -> set[int]:
@@ -181,7 +182,7 @@ def _count_deciding_rows(goal: Goal, targets: Array, weights: Array | None, widt
     return {goal.positive_class: by_class[goal.positive_class]} if metric.needs_positive_class else by_class
 
 
-def _check_rare_labels(goal: Goal, rows: Mapping[str, int], *, may_refuse: bool) -> list[str]:
+def _check_rare_labels(goal: Goal, rows: Mapping[str, int], *, may_refuse: bool) -> list[Finding]:
     """Warn of labels whose few rows the jackknife cannot judge. With 2 or 3, about 2 % of equal models pass a proof.
 
     With `may_refuse`, raises Invalid(BAD_DATA) if a single row decides too much of the score.
@@ -198,7 +199,7 @@ def _check_rare_labels(goal: Goal, rows: Mapping[str, int], *, may_refuse: bool)
     heaviest_row = 1 / (len(rows) * min(rows.values()))
     if may_refuse and heaviest_row > MAX_ROW_WEIGHT:
         raise Invalid(Reason.BAD_DATA, finding).with_own_remedy()
-    return [f"{finding}."]
+    return [Finding(Rule.RARE_LABELS, f"{finding}.")]
 
 
 def build_muting_mask(goal: Goal, targets: Array, weights: Array | None, width: int) -> Array | None:

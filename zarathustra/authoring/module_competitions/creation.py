@@ -8,11 +8,12 @@ from typing import Any, Final
 import numpy as np
 from torch import nn
 
-from zarathustra.authoring.competitions.drafts import Draft, build_draft, write_draft
+from zarathustra.authoring.competitions.drafts import Draft, build_draft, review_draft, write_draft
 from zarathustra.authoring.competitions.network_defaults import adapt_options
 from zarathustra.authoring.continuous.client_notes import check_saving, get_method_name
 from zarathustra.authoring.continuous.direction import require_direction
 from zarathustra.authoring.module_competitions.baseline import score_baseline
+from zarathustra.authoring.module_competitions.chats.creation import has_chats, write_chat_competition
 from zarathustra.authoring.module_competitions.class_names import (
     find_class_names,
     infer_class_names,
@@ -20,7 +21,7 @@ from zarathustra.authoring.module_competitions.class_names import (
     require_same_numbers,
 )
 from zarathustra.authoring.module_competitions.counted_labels import number_labels
-from zarathustra.authoring.module_competitions.description import build_attachments, write_metadata
+from zarathustra.authoring.module_competitions.description import TOKENS, build_attachments, write_metadata
 from zarathustra.authoring.module_competitions.hosting import declare_hosted_rows, move_hosted_files, write_hosted_rows
 from zarathustra.authoring.module_competitions.job import Job
 from zarathustra.authoring.module_competitions.label_layout import find_positions
@@ -45,16 +46,17 @@ from zarathustra.authoring.module_competitions.rounds import History, check_same
 from zarathustra.authoring.module_competitions.row_files import using_workspace
 from zarathustra.authoring.module_competitions.rows import EXAMPLE_ROWS, Rows, prepare_rows, read_training_rows
 from zarathustra.authoring.module_competitions.scoring import run_in_torch, settle_direction
+from zarathustra.authoring.module_competitions.secrets import check_texts, check_tokens
 from zarathustra.authoring.module_competitions.sources import get_dataset, open_sources
 from zarathustra.converters.modules import ConvertedModule
 from zarathustra.converters.modules.state import require_initialized, require_unscripted
 from zarathustra.converters.modules.storage import require_size
 from zarathustra.core.errors import Invalid
+from zarathustra.core.findings import Finding, Rule
 from zarathustra.core.limits import MAX_DATA_BYTES
 from zarathustra.core.reasons import Reason
 from zarathustra.datasets.arrays import ArraySet, select_rows
 from zarathustra.datasets.data_file import DataFile
-from zarathustra.drafting.findings import refuse_unless_class
 from zarathustra.drafting.options import Options
 from zarathustra.drafting.parts import Parts
 from zarathustra.files.arrays import EVALUATOR_9_DATA, decode_arrays, encode_arrays
@@ -88,6 +90,10 @@ async def write_module_competition(
 ) -> Draft:
     """Write the competition that `create_module_competition` describes. If it raises Invalid, it leaves no file."""
     require_empty(folder)
+    if has_chats(own.module, data):
+        return await write_chat_competition(folder, data, own, options, network, connect)
+    if own.rank is not None:
+        raise Invalid(Reason.BAD_SETTING, "`rank` is for a competition on chats, whose entries are LoRA adapters")
     if not isinstance(own.module, nn.Module):
         raise Invalid(Reason.BAD_ARGUMENT, f"pass an instance of torch.nn.Module, not {type(own.module).__name__}")
     require_unscripted(own.module)
@@ -102,7 +108,7 @@ async def write_module_competition(
             own, options = continue_round(history.last, own, options)
         parts = await build_module_parts(folder, data, own, options, history)
         parts = replace(parts, test_set=_match_saved_types(folder, parts.test_set))
-        draft = build_draft(parts, replace(options, secrets=load_secrets(folder)))
+        draft = review_draft(build_draft(parts, replace(options, secrets=load_secrets(folder))), options)
         write_draft(folder, draft, options)
         if draft.artefacts.spec.metadata.dataset.hosted:
             move_hosted_files(workspace, folder)
@@ -124,7 +130,7 @@ def _match_saved_types(folder: Path, test_set: DataFile) -> DataFile:
 async def build_module_parts(
     folder: Path, data: Any, own: ModuleOptions, options: Options, history: History | None = None
 ) -> Parts:
-    """Build the competition's files. The steps that take longest come last, so that a refusal is quick."""
+    """Build the competition's files. The steps that take longest come last, so that an error is quick."""
     _require_metric(own, options)
     changed = [] if history is None else check_same_function(history.last, own)
     options.progress("reading the rows")
@@ -139,9 +145,13 @@ async def build_module_parts(
     parts = score_baseline(job, rows, converted, metadata)
 
     changed += [] if history is None else _compare_with_predecessor(job, parts, history)
-    warnings = [*changed, *rows.warnings, *rows.chosen.warnings, *mistakes, *about_module, *parts.warnings]
+    findings = [*changed, *rows.findings, *rows.chosen.findings, *mistakes, *about_module, *parts.findings]
+    findings += Finding.each(Rule.INCOMPLETE_KIT, [*unpublished, *about_source])
+    tokenizer = parse_metadata(metadata).dataset.tokenizer
+    if tokenizer and TOKENS in job.pipeline.inputs:
+        findings += check_tokens(tokenizer, TOKENS, {"training": rows.public, "test": rows.test})
     notes = _summarize(job, parts, skipped, history)
-    return replace(parts, attachments=attachments, notes=notes, warnings=[*warnings, *unpublished, *about_source])
+    return replace(parts, attachments=attachments, notes=notes, findings=findings)
 
 
 def _require_metric(own: ModuleOptions, options: Options) -> None:
@@ -157,12 +167,12 @@ def _require_metric(own: ModuleOptions, options: Options) -> None:
 
 def _read_job(
     data: Any, own: ModuleOptions, options: Options, history: History | None
-) -> tuple[Job, Rows, Sequence[str], list[str]]:
-    """Return the job, its rows, the names of the columns that it skips, and warnings about how the two meet."""
+) -> tuple[Job, Rows, Sequence[str], list[Finding]]:
+    """Return the job, its rows, the names of the columns that it skips, and findings about how the two meet."""
     data, own = open_sources(data, own, options)
     training = read_training_rows(data, own, options)
     pipeline = build_pipeline(own, training.rows, options)
-    mistakes = check_pipeline_copy(pipeline, training.rows.arrays)
+    mistakes = Finding.each(Rule.UNTESTED_COPY, check_pipeline_copy(pipeline, training.rows.arrays))
     mistakes += check_first_batch(pipeline, training.rows, own)
     if ignored := _list_needless_columns(pipeline, training.rows, own, options):
         options = replace(options, dropped=[*options.dropped, *ignored])
@@ -180,7 +190,9 @@ def _read_job(
         names = infer_class_names(names, get_dataset(data), own.module, metric, classes, has_positions=bool(layout))
     own = replace(settle_direction(pipeline, rows.test, own), classes=own.classes or names)
     own = replace(own, labels=own.labels and number_labels(own.labels, own.classes or ()))
-    mistakes += refuse_unless_class(check_padding(pipeline, own, options.metric, layout), options)
+    mistakes += Finding.each(Rule.SCORED_PADDING, check_padding(pipeline, own, options.metric, layout))
+    if TOKENS in pipeline.inputs:
+        mistakes += check_texts({"training": data, "validation": own.validation, "test": own.test})
     return Job(pipeline, own, options, width, layout), rows, training.rows.skipped, mistakes
 
 
@@ -204,8 +216,8 @@ def _read_class_names(data: Any, pipeline: Pipeline, own: ModuleOptions, history
     return names
 
 
-def _check_and_convert(job: Job, rows: Rows) -> tuple[ConvertedModule, list[str]]:
-    """Return the module as a graph, and warnings. Raises Invalid if it can read the labels, or they do not fit it."""
+def _check_and_convert(job: Job, rows: Rows) -> tuple[ConvertedModule, list[Finding]]:
+    """Return the module as a graph, and findings. Raises Invalid if it can read the labels, or they do not fit it."""
     own, options = job.module_options, job.options
     options.progress("checking that weights cannot read the labels")
     leaks = check_leaks(job.pipeline, rows.public, job.layout, own.ignore_index)
@@ -214,13 +226,14 @@ def _check_and_convert(job: Job, rows: Rows) -> tuple[ConvertedModule, list[str]
     example = select_rows(rows.public, slice(EXAMPLE_ROWS))
     converted = convert_pipeline(job.pipeline, example, method=get_method_name(own.call))
     require_causality(job.pipeline, converted, rows.public, job.layout, own.ignore_index)
-    return converted, [*leaks, *check_saving(own.module, converted)]
+    return converted, [*Finding.each(Rule.REVEALING_INPUT, leaks), *check_saving(own.module, converted)]
 
 
-def _compare_with_predecessor(job: Job, parts: Parts, history: History) -> list[str]:
+def _compare_with_predecessor(job: Job, parts: Parts, history: History) -> list[Finding]:
     spec = ProjectSpec(architecture=parts.architecture, evaluator=encode_document(parts.evaluator))
     (goal,), (last,) = spec.evaluator.goals, history.last.artefacts.spec.evaluator.goals
-    return compare_with_last_round(goal, last, job.layout, job.module_options, job.options)
+    changes = compare_with_last_round(goal, last, job.layout, job.module_options, job.options)
+    return Finding.each(Rule.METRIC_MEANING, changes)
 
 
 def _summarize(job: Job, parts: Parts, skipped: Sequence[str], history: History | None) -> dict[str, str]:

@@ -16,10 +16,10 @@ from zarathustra.authoring.module_competitions.sizes import count_leaderboard_ca
 from zarathustra.authoring.module_competitions.splitting import count_leaderboard_rows, is_exactly_sorted
 from zarathustra.authoring.module_competitions.targets import check_revealing_inputs, list_numeric_targets
 from zarathustra.core.errors import Invalid
+from zarathustra.core.findings import Finding, Rule
 from zarathustra.core.reasons import Reason
 from zarathustra.datasets.arrays import Arrays, count_rows, select_rows
 from zarathustra.datasets.splits import is_sorted_by_label
-from zarathustra.drafting.findings import refuse_unless_class
 from zarathustra.drafting.options import Options
 from zarathustra.drafting.parts import find_scoring_problem
 from zarathustra.formats.evaluators.evaluator import Evaluator
@@ -66,7 +66,7 @@ class Division:
     hidden: Arrays
     leaderboard: Arrays | None = None
     notes: Mapping[str, str] = field(default_factory=dict)
-    warnings: Sequence[str] = ()
+    findings: Sequence[Finding] = ()
     spare_rows: int = 0
     objection: str = ""
 
@@ -113,7 +113,7 @@ class _Arrangement:
     rows: Arrays
     is_in_order: bool
     note: str
-    warnings: Sequence[str] = ()
+    findings: Sequence[Finding] = ()
 
 
 def divide_rows(
@@ -127,7 +127,7 @@ def divide_rows(
 ) -> Division:
     """Set aside a leaderboard unless it would leak or cannot be scored.
 
-    Raises Invalid(BAD_DATA) if public rows give hidden targets away, or if the rows' order would let luck win.
+    Objects if public rows give hidden targets away, or if the rows' order would let luck win.
     """
     positions = rows.chosen.positions
     is_complete = len(positions) == count_rows(rows.test)
@@ -140,15 +140,16 @@ def divide_rows(
         note = f"taken as independent between groups by {options.group}. Only rows without a `group` can be `ordered`"
         division = divide(_Arrangement(shuffled, is_in_order=False, note=note))
     elif ordered is None and overlap.order is Order.INDEPENDENT:
-        division = _divide_by_default(scoring, divide, as_given, shuffled, options)
+        division = _divide_by_default(scoring, divide, as_given, shuffled)
     else:
-        division = divide(_arrange(scoring, shuffled, as_given, overlap.order, options, ordered=ordered))
-    leaks = refuse_unless_class(_check_public_rows(scoring, rows, division.hidden, overlap), options)
+        division = divide(_arrange(scoring, shuffled, as_given, overlap.order, ordered=ordered))
+    leaks = Finding.each(Rule.MEMORIZABLE_TEST, _check_public_rows(scoring, rows, division.hidden, overlap))
     # A smooth series follows from its own last values, which is no leak.
     inputs = [name for name in pipeline.inputs if overlap.series is None or name != overlap.series.column]
-    leaks += check_revealing_inputs(pipeline, scoring.goal, inputs, rows.public, division.hidden)
+    revealing = check_revealing_inputs(pipeline, scoring.goal, inputs, rows.public, division.hidden)
+    leaks += Finding.each(Rule.REVEALING_INPUT, revealing)
     public = _mix_training_rows(scoring, rows, count_rows(division.hidden))
-    return replace(division, public=public, warnings=[*leaks, *division.warnings])
+    return replace(division, public=public, findings=[*leaks, *division.findings])
 
 
 def _choose_scoring(pipeline: Pipeline, evaluator: Mapping[str, Any], test: Arrays, outputs: int) -> _Scoring:
@@ -162,26 +163,26 @@ def _choose_scoring(pipeline: Pipeline, evaluator: Mapping[str, Any], test: Arra
 
 
 def _divide_by_default(
-    scoring: _Scoring, divide: Callable[[_Arrangement], Division], as_given: Arrays, shuffled: Arrays, options: Options
+    scoring: _Scoring, divide: Callable[[_Arrangement], Division], as_given: Arrays, shuffled: Arrays
 ) -> Division:
     """Keep the owner's order if that costs nothing, because rows can follow each other in time without overlapping.
 
-    Raises Invalid if the rows would have to be shuffled, but look like a time series.
+    Objects if the rows would have to be shuffled, but look like a time series.
     """
     name, goal = scoring.pipeline.targets[0], scoring.goal
     is_numeric = name in list_numeric_targets(scoring.pipeline, goal, as_given)
     if not goal.positions and is_exactly_sorted(as_given[name], is_numeric=is_numeric):
         trend = [f"The test rows are sorted by {name}, which may be a trend. {DECLARE_ORDER}"] if is_numeric else []
         note = INDEPENDENT.format(f", because they are sorted by {name}")
-        return divide(_Arrangement(shuffled, False, note, refuse_unless_class(trend, options)))
+        return divide(_Arrangement(shuffled, False, note, Finding.each(Rule.DEPENDENT_ROWS, trend)))
     in_order = divide(_Arrangement(as_given, True, AS_GIVEN))
     at_random = divide(_Arrangement(shuffled, False, INDEPENDENT.format("")))
     if not (cost := _find_cost_of_order(scoring, in_order, at_random)):
         return in_order
     runs = [f"The labels of the test rows come in runs, and in their order {cost}. {DECLARE_ORDER}"]
-    warnings = refuse_unless_class(runs, options) if _has_runs(as_given[name], shuffled[name]) else []
+    findings = Finding.each(Rule.DEPENDENT_ROWS, runs) if _has_runs(as_given[name], shuffled[name]) else []
     note = INDEPENDENT.format(f", because in their order {cost}")
-    return divide(_Arrangement(shuffled, False, note, warnings))
+    return divide(_Arrangement(shuffled, False, note, findings))
 
 
 def _has_runs(as_given: Array, shuffled: Array) -> bool:
@@ -207,11 +208,12 @@ def _find_cost_of_order(scoring: _Scoring, in_order: Division, at_random: Divisi
 
 
 def _arrange(
-    scoring: _Scoring, shuffled: Arrays, as_given: Arrays, found: Order, options: Options, *, ordered: bool | None
+    scoring: _Scoring, shuffled: Arrays, as_given: Arrays, found: Order, *, ordered: bool | None
 ) -> _Arrangement:
     """Follow `ordered`, or else keep overlapping rows in time order, so that the proof's blocks are independent.
 
-    Raises Invalid if the rows contradict `ordered=True`, or if they cannot be in time order and nothing was declared.
+    Raises Invalid if the rows contradict `ordered=True`. Objects if they cannot be in time order and nothing was
+    declared.
     """
     if ordered:
         if found in (Order.NEWEST_FIRST, Order.SHUFFLED):
@@ -222,21 +224,23 @@ def _arrange(
         return _Arrangement(as_given, True, IN_ORDER.format("are declared as ordered"))
     independent = _Arrangement(shuffled, False, INDEPENDENT.format(""))
     if ordered is False:
-        return independent if found is Order.INDEPENDENT else replace(independent, warnings=[SHUFFLED])
+        if found is Order.INDEPENDENT:
+            return independent
+        return replace(independent, findings=[Finding(Rule.SHUFFLED_WINDOWS, SHUFFLED)])
     if found is Order.SHUFFLED:
-        return replace(independent, warnings=refuse_unless_class([f"{SHUFFLED} {ACCEPT_SHUFFLING}"], options))
+        return replace(independent, findings=[Finding(Rule.DEPENDENT_ROWS, SHUFFLED, ACCEPT_SHUFFLING)])
     oldest_first = as_given if found is Order.OLDEST_FIRST else select_rows(as_given, slice(None, None, -1))
     if problem := scoring.find_problem(oldest_first):
         risk = f"The test rows overlap, so shuffling them lets luck pass for a proven gain. {ACCEPT_SHUFFLING}"
-        return replace(independent, warnings=refuse_unless_class([f"{FEW_PERIODS.format(problem)}. {risk}"], options))
+        return replace(independent, findings=[Finding(Rule.DEPENDENT_ROWS, f"{FEW_PERIODS.format(problem)}. {risk}")])
     return _Arrangement(oldest_first, True, IN_ORDER.format(f"overlap, with the {found.value}"))
 
 
 def _divide(scoring: _Scoring, rows: Rows, overlap: Overlap, options: Options, arranged: _Arrangement) -> Division:
-    """Return the division of rows in this order, with the summary's line and the warnings about that order."""
+    """Return the division of rows in this order, with the summary's line and the findings about that order."""
     division = _set_aside_leaderboard(scoring, rows, arranged, overlap, options)
-    notes, warnings = {"test rows": arranged.note, **division.notes}, [*arranged.warnings, *division.warnings]
-    return replace(division, notes=notes, warnings=warnings)
+    notes, findings = {"test rows": arranged.note, **division.notes}, [*arranged.findings, *division.findings]
+    return replace(division, notes=notes, findings=findings)
 
 
 def _set_aside_leaderboard(
@@ -265,7 +269,8 @@ def _set_aside_leaderboard(
 
 
 def _drop_leaderboard(rows: Rows, test: Arrays, objection: str, spare_rows: int) -> Division:
-    note, warning = "none before the deadline; see the warning", f"There is no leaderboard, because {objection}."
+    note = "none before the deadline; see the warning"
+    warning = Finding(Rule.NO_LEADERBOARD, f"There is no leaderboard, because {objection}.")
     return Division(
         rows.public, test, None, {"leaderboard": note}, [warning], spare_rows=spare_rows, objection=objection
     )

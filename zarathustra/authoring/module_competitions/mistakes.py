@@ -8,7 +8,7 @@ from zarathustra.converters.loading import summarize
 from zarathustra.converters.modules.state import compute_checksums, copy_for_evaluation
 from zarathustra.converters.modules.trainability import format_names
 from zarathustra.core.errors import Invalid
-from zarathustra.core.reasons import Reason
+from zarathustra.core.findings import Finding, Rule
 from zarathustra.datasets.arrays import CONVERT_IMAGES, ArraySet, find_random_columns, select_rows
 
 PROBED_ROWS: Final = slice(8)
@@ -19,10 +19,10 @@ NO_DECODER_INPUTS: Final = (
 )
 
 
-def check_first_batch(pipeline: Pipeline, training: ArraySet, own: ModuleOptions) -> list[str]:
-    """Run the module once, and return warnings.
+def check_first_batch(pipeline: Pipeline, training: ArraySet, own: ModuleOptions) -> list[Finding]:
+    """Run the module once, and return findings.
 
-    Raises Invalid if it fails for a cause that its error would hide, or if it changes a published buffer.
+    Raises Invalid if it fails for a cause that its error would hide.
     """
     module = copy_for_evaluation(pipeline.module).requires_grad_(False)
     before = _compute_buffer_checksums(module)
@@ -38,15 +38,17 @@ def check_first_batch(pipeline: Pipeline, training: ArraySet, own: ModuleOptions
             raise Invalid(error.reason, f"the module {NO_DECODER_INPUTS}. It fails with: {cause}") from error
         return []  # the later steps report it
     after = _compute_buffer_checksums(module)
+    findings = []
     if changed := [name for name, checksum in after.items() if before.get(name) != checksum]:
-        why = (
-            f"the module changes {format_names(changed)} even in evaluation mode. Buffers are published, so one that "
-            "remembers your last test batch would reveal hidden rows. Register it with `persistent=False`, or change "
-            "it only in training"
+        message = (
+            f"The module changes {format_names(changed)} even in evaluation mode. Buffers are published, so one that "
+            "remembers your last test batch would reveal hidden rows."
         )
-        raise Invalid(Reason.BAD_ARGUMENT, why).with_own_remedy()
-    decodes_own_input = lacks_decoder_inputs and own.call is None  # as BART does
-    return [f"The module {NO_DECODER_INPUTS}."] if decodes_own_input else []
+        remedy = "Register it with `persistent=False`, or change it only in training."
+        findings.append(Finding(Rule.CHANGING_BUFFER, message, remedy))
+    if lacks_decoder_inputs and own.call is None:  # it decodes its own input, as BART does
+        findings.append(Finding(Rule.MISSING_INPUT, f"The module {NO_DECODER_INPUTS}."))
+    return findings
 
 
 def _compute_buffer_checksums(module: Any) -> dict[str, int]:
@@ -60,11 +62,12 @@ def _lacks_decoder_inputs(pipeline: Pipeline) -> bool:
     return is_seq2seq and not any(name.startswith("decoder_input") for name in pipeline.inputs)
 
 
-def check_random_transform(pipeline: Pipeline, test: Any) -> list[str]:
+def check_random_transform(pipeline: Pipeline, test: Any) -> list[Finding]:
     """Warn if the test rows differ each time that they are read."""
     if not (names := find_random_columns(test, [*pipeline.inputs, *pipeline.targets])):
         return []
-    return [
+    message = (
         f"The test rows have a random transform: {', '.join(names)} changed when they were read again. Entries are "
-        "scored on one draw of it, and repeats of training rows cannot be found. Use your transform for evaluation."
-    ]
+        "scored on one draw of it, and repeats of training rows cannot be found."
+    )
+    return [Finding(Rule.RANDOM_TRANSFORM, message, "Use your transform for evaluation.")]

@@ -6,6 +6,7 @@ from dataclasses import dataclass, replace
 from typing import Any, Final
 
 from zarathustra.core.errors import Invalid
+from zarathustra.core.findings import Accepted, Rule, parse_accept
 from zarathustra.core.formatting.amounts import format_ether
 from zarathustra.core.reasons import Reason
 from zarathustra.drafting.options import Options
@@ -50,7 +51,7 @@ class ModuleOptions:
     source: str | None = None
     inherits_metric: bool = False
     hosted_at: str | None = None
-    force: bool = False
+    rank: int | None = None
 
 
 def list_class_names(classes: Sequence[object]) -> list[str]:
@@ -72,6 +73,13 @@ def list_labels(labels: object) -> tuple[int | str, ...] | None:
     raise Invalid(Reason.BAD_SETTING, "`labels` must be a list of class numbers or names, such as [1] or ['tumour']")
 
 
+def parse_module_accept(accept: str | Iterable[str] | None, *, force: bool, after: int | None) -> Accepted:
+    """Return the rules that creation waives. Its `force` covers only those about an earlier round."""
+    if force and after is None:
+        raise Invalid(Reason.BAD_SETTING, "`force` (--force) is only for a next round")
+    return parse_accept(accept) | ({Rule.CHANGED_MODULE, Rule.UNCOMPARED_ROUND} if force else set())
+
+
 def settle_options(options: Options, module_options: ModuleOptions) -> Options:
     """Refuse options that contradict each other, and fill in the prize and its rule."""
     loss, collate, ignored = module_options.loss, module_options.collate, module_options.ignore_index
@@ -91,7 +99,6 @@ def settle_options(options: Options, module_options: ModuleOptions) -> Options:
         "`ordered` is True or False": not isinstance(ordered, bool | None),
         "`ordered` and `group` cannot be combined, because whole groups are shuffled": ordered and options.group,
         BAD_FOLDER_URL: url is not None and not FOLDER_URL.fullmatch(str(url)),
-        "`force` (--force) is only for a next round": module_options.force and module_options.after is None,
         "`proven` needs a prize, because a class is only ranked": options.is_class and module_options.proven,
     }
     if found := [problem for problem, applies in problems.items() if applies]:

@@ -1,5 +1,6 @@
 """Starts a module's competition from the winner of an earlier one, and finds the rows that are public since."""
 
+import warnings
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from pathlib import Path
@@ -9,8 +10,9 @@ from zarathustra.authoring.competitions.finished_round import FinishedRound, fet
 from zarathustra.authoring.module_competitions.options import ModuleOptions
 from zarathustra.authoring.module_competitions.row_files import RowFiles
 from zarathustra.converters.modules import load_weights
-from zarathustra.converters.modules.loading import list_differences, require_same_function
-from zarathustra.core.errors import Invalid, Retry, ZarathustraError
+from zarathustra.converters.modules.loading import list_differences
+from zarathustra.core.errors import Invalid, ZarathustraError
+from zarathustra.core.findings import Finding, Rule
 from zarathustra.core.project import MAX_PROJECT
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import ProjectId
@@ -80,7 +82,7 @@ async def fetch_history(after: int, network: Network | None, connect: OpenReader
             number = ProjectId(earlier)
             try:
                 rounds[number], earlier = await _fetch_rows(reader, number, workspace)
-            except ZarathustraError:  # nothing forces operators to keep old files, so the owner may force this
+            except ZarathustraError:  # nothing forces operators to keep old files, so the owner may accept this
                 rounds[number] = PublicRows()
     return History(last, rounds)
 
@@ -125,7 +127,8 @@ def continue_round(last: FinishedRound, own: ModuleOptions, options: Options) ->
     if scale and is_same_metric:
         raise Invalid(Reason.BAD_SETTING, f"pass `loss` again, because the code of competition {own.after} never runs")
     try:
-        load_weights(own.module, files.architecture, files.parameters, files.base)
+        with warnings.catch_warnings(action="ignore", category=UserWarning):  # `check_same_function` reports them
+            load_weights(own.module, files.architecture, files.parameters, files.base)
     except Invalid as error:
         why = f"the best model of competition {own.after} does not fit: {error.message}"
         raise Invalid(error.reason, why, **error.details) from error
@@ -155,38 +158,32 @@ def continue_round(last: FinishedRound, own: ModuleOptions, options: Options) ->
     return replace(own, classes=classes, description=own.description or about.description), options
 
 
-def check_same_function(last: FinishedRound, own: ModuleOptions) -> list[str]:
-    """Compare the module, which has the last round's weights, with that round's model, and return warnings.
-
-    Raises Invalid if it computes other outputs, unless the owner forces that.
-    """
+def check_same_function(last: FinishedRound, own: ModuleOptions) -> list[Finding]:
+    """Compare the module, which has the last round's weights, with that round's model."""
     files = last.artefacts
-    if not (differences := list_differences(own.module, files.spec.fixed_architecture, files.parameters, files.base)):
-        return []
-    finding = (
+    differences = list_differences(own.module, files.spec.fixed_architecture, files.parameters, files.base)
+    message = (
         f"Your module has other code or settings than that of competition {own.after}, so the baseline can be much "
-        "worse than its winner, and you would pay for that progress again. Check your constructor's arguments"
+        "worse than its winner, and you would pay for that progress again."
     )
-    if not own.force:
-        require_same_function(differences, f"{finding}. If the change is meant, pass `force=True` (--force)")
-    return [f"{finding}."]
+    return [
+        Finding(Rule.CHANGED_MODULE, message, str(found)) if found.rule is Rule.OTHER_FUNCTION else found
+        for found in differences
+    ]
 
 
 def compare_earlier_rounds(
-    history: History, test: Arrays, repeats: RepeatFinder, *, force: bool
-) -> tuple[dict[str, RowFiles], list[str]]:
-    """Show `repeats` the rows of earlier rounds. Return their inputs, and a warning for any that cannot be compared.
-
-    Raises Retry if some are unavailable, unless `force` is set.
-    """
-    released, warnings, inputs = {}, [], {name: test[name] for name in repeats.inputs}
+    history: History, test: Arrays, repeats: RepeatFinder
+) -> tuple[dict[str, RowFiles], list[Finding]]:
+    """Show `repeats` the rows of earlier rounds. Return their inputs, and object to any that cannot be compared."""
+    released, findings, inputs = {}, [], {name: test[name] for name in repeats.inputs}
     for number, public in history.rounds.items():
         origin = f"rows of competition {number}"
         if not public.paths:
-            warnings.append(_report_unavailable(origin, force=force))
+            findings.append(_object_to_unavailable(origin))
             continue
         if not all(_has_columns(map_array_file(path), inputs) for path in public.paths):
-            warnings.append(f"The {origin} have other columns or shapes. {CHECK_YOURSELF}")
+            findings.append(_object_to_other_columns(origin))
             continue
         released[origin] = RowFiles(inputs, public.paths)
         for part in released[origin]:
@@ -194,18 +191,21 @@ def compare_earlier_rounds(
         if public.hashes and all(name in test for name in public.hashes.columns):
             repeats.add_digests(origin, public.hashes, public.hashes.columns)
         elif public.hashes:
-            warnings.append(f"The hosted {origin} have other columns. {CHECK_YOURSELF}")
+            findings.append(_object_to_other_columns(f"hosted {origin}"))
         elif public.has_hosted_rows:
-            warnings.append(_report_unavailable(f"hosted {origin}", force=force))
-    return released, warnings
+            findings.append(_object_to_unavailable(f"hosted {origin}"))
+    return released, findings
 
 
-def _report_unavailable(origin: str, *, force: bool) -> str:
-    if force:
-        return f"The {origin} are unavailable. {CHECK_YOURSELF}"
-    why = f"the {origin} are unavailable, so test rows that are public cannot be left out"
-    remedy = "Try again later. If they are gone, check that no test row is among them, and pass `force=True` (--force)"
-    raise Retry(Reason.UNAVAILABLE, f"{why}. {remedy}").with_own_remedy()
+def _object_to_unavailable(origin: str) -> Finding:
+    message = f"The {origin} are unavailable, so test rows that are public cannot be left out."
+    remedy = "Try again later. If they are gone, check yourself that no test row is among them."
+    return Finding(Rule.UNCOMPARED_ROUND, message, remedy, is_temporary=True)
+
+
+def _object_to_other_columns(origin: str) -> Finding:
+    message = f"The {origin} have other columns or shapes, so test rows that are public cannot be left out."
+    return Finding(Rule.UNCOMPARED_ROUND, message, CHECK_YOURSELF, reason=Reason.BAD_DATA)
 
 
 def _has_columns(rows: Arrays, expected: Arrays) -> bool:

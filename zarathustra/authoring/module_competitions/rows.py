@@ -17,6 +17,7 @@ from zarathustra.authoring.module_competitions.sources import get_dataset
 from zarathustra.authoring.module_competitions.splitting import Selection, select_test_rows
 from zarathustra.authoring.module_competitions.targets import decode_one_hot, mark_labelled_rows, select_labelled_rows
 from zarathustra.core.errors import Invalid
+from zarathustra.core.findings import Finding, Rule
 from zarathustra.core.reasons import Reason
 from zarathustra.datasets.arrays import (
     NO_LIMIT,
@@ -80,7 +81,7 @@ class Rows:
     repeats: RepeatFinder
     released: Mapping[str, Iterable[Arrays]]
     notes: Mapping[str, str]
-    warnings: Sequence[str]
+    findings: Sequence[Finding]
     unread: Unread | None = None
     hosted: Sequence[Path] = ()
     hosted_labels: Sequence[Arrays] = ()
@@ -154,15 +155,15 @@ def prepare_rows(
 
     ignored = find_ignored_inputs(pipeline, public)
     inputs = [name for name in pipeline.inputs if name not in ignored] or pipeline.inputs  # an id would hide a repeat
-    warnings = [NEEDLESS_ARGUMENT.format(name) for name in ignored]
+    findings = [Finding(Rule.UNUSED_INPUT, NEEDLESS_ARGUMENT.format(name)) for name in ignored]
     repeats = RepeatFinder(test, parts["validation"].arrays if "validation" in parts else None, inputs)
     repeats.add_training_rows(parts["training"])
     released: Mapping[str, Iterable[Arrays]] = {}
     if history is not None:
-        released, unchecked = compare_earlier_rounds(history, test.arrays, repeats, force=module_options.force)
-        warnings += unchecked
+        released, unchecked = compare_earlier_rounds(history, test.arrays, repeats)
+        findings += unchecked
     chosen, validation_rows = select_test_rows(repeats, options), count_rows(public) - count
-    return Rows(public, validation_rows, test.arrays, chosen, repeats, released, notes, warnings, unread)
+    return Rows(public, validation_rows, test.arrays, chosen, repeats, released, notes, findings, unread)
 
 
 def _read_parts(

@@ -21,12 +21,12 @@ from zarathustra.converters.modules import ConvertedModule
 from zarathustra.converters.modules.state import copy_for_evaluation
 from zarathustra.converters.modules.verification import DIFFERS
 from zarathustra.core.errors import Invalid
+from zarathustra.core.findings import Finding, Rule
 from zarathustra.core.promotion import mean_score
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Micro
 from zarathustra.datasets.arrays import Arrays, count_rows, select_rows
 from zarathustra.drafting.baselines.validation import PseudoValues, is_clearly_better
-from zarathustra.drafting.findings import refuse_unless_class
 from zarathustra.drafting.options import Options
 from zarathustra.drafting.parts import BATCH_VALUES, describe_scoring
 from zarathustra.formats.evaluators.goals import MEAN, Goal
@@ -56,6 +56,10 @@ USELESS: Final = (
 SOFTMAX: Final = (
     "The outputs are probabilities, but are scored as logits, so an entry could win just by being more confident. "
     "Remove the softmax, or pass `call=lambda model, x: model(x).log()`."
+)
+SIGMOID: Final = (
+    "The outputs look like probabilities, but are scored as logits, so an entry could win just by shifting them. "
+    "Remove the sigmoid, or pass `call=lambda model, x: model(x).logit()`."
 )
 
 
@@ -152,12 +156,11 @@ def _sample_rows(rows: Arrays) -> Arrays:
     return select_rows(rows, np.linspace(0, count_rows(rows) - 1, PROBED_ROWS).astype(int))
 
 
-def check_loss(pipeline: Pipeline, hidden: Arrays, options: Options, *, is_higher_better: bool) -> list[str]:
-    """Test that the owner's loss rates the module above two kinds of useless predictions, and return warnings.
+def check_loss(pipeline: Pipeline, hidden: Arrays, *, is_higher_better: bool) -> list[Finding]:
+    """Test that the owner's loss rates the module above two kinds of useless predictions, and return findings.
 
     The module's predictions for other rows show whether the loss has the right direction. Constant outputs show whether
-    an entrant could exploit it. Raises Invalid if the direction is clearly wrong, or if a constant
-    would win a prize.
+    an entrant could exploit it. Raises Invalid if the direction is clearly wrong.
     """
     lead_over_other_rows, *leads_over_constants = _measure_leads(pipeline, hidden, is_higher_better=is_higher_better)
     if lead_over_other_rows < -2 * CLEAR_LEAD:
@@ -165,10 +168,12 @@ def check_loss(pipeline: Pipeline, hidden: Arrays, options: Options, *, is_highe
         raise Invalid(Reason.BAD_SETTING, f"{why}: check `higher_is_better`, which is {is_higher_better}")
     for value, lead in zip(EXTREME_OUTPUTS, leads_over_constants, strict=True):
         if lead < -CLEAR_LEAD:
-            advice = "Train the module, and use torch's own losses, which are safe from rounding"
-            finding = f"A model that always returns {value:g} beats your module, and could win. {advice}."
-            return refuse_unless_class([finding], options)
-    return [] if lead_over_other_rows > 1 else [USELESS.format("its own predictions for other rows")]
+            message = f"A model that always returns {value:g} beats your module, and could win."
+            remedy = "Train the module, and use torch's own losses, which are safe from rounding."
+            return [Finding(Rule.CONSTANT_WINS, message, remedy)]
+    if lead_over_other_rows > 1:
+        return []
+    return [Finding(Rule.USELESS_BASELINE, USELESS.format("its own predictions for other rows"))]
 
 
 def _measure_leads(pipeline: Pipeline, hidden: Arrays, *, is_higher_better: bool) -> list[float]:
@@ -200,12 +205,9 @@ def _apply_to_constant(pipeline: Pipeline, outputs: Any, batch: dict[str, torch.
 
 
 def score_in_torch(
-    pipeline: Pipeline, spec: ProjectSpec, test_set: bytes, hidden: Arrays, outputs: Array | None, options: Options
-) -> tuple[Micro, list[str]]:
-    """Return the baseline's score and warnings about it. `outputs` is None if there are logits for each position.
-
-    Raises Invalid if a prize would be paid for undoing a softmax.
-    """
+    pipeline: Pipeline, spec: ProjectSpec, test_set: bytes, hidden: Arrays, outputs: Array | None
+) -> tuple[Micro, list[Finding]]:
+    """Return the baseline's score and findings about it. `outputs` is None if each position has logits."""
     evaluator = spec.load_evaluator(test_set, BLOCKS)
     (goal,), scorer = evaluator.goals, RowScorer.of(*evaluator.goals)
     blocks = evaluator.iter_blocks(spec.architecture.inputs)
@@ -226,16 +228,22 @@ def score_in_torch(
     if pipeline.loss is not None:
         return mean_score(scores), []
     weights = None if pipeline.weight is None else hidden[pipeline.weight].ravel().astype(np.float64)
-    constants = list_constants(goal, targets, weights, prod(spec.architecture.output_shapes[0]))
+    width = prod(spec.architecture.output_shapes[0])
+    constants = list_constants(goal, targets, weights, width)
     best_constant = max((score(_repeat(scorer.to_predictions(row[None]), len(targets))) for row in constants), key=sum)
-    warnings = [] if is_clearly_better(scores, best_constant) else [USELESS.format("a constant")]
-    if not are_probabilities(goal, np.array(extremes)):
-        return mean_score(scores), warnings
-    if not all(are_normalized):
-        warnings.append("The outputs look like probabilities, but are scored as logits. Remove the sigmoid.")
-    elif goal.definition.takes_log_of_probability:  # a softmax changes no top class and no ranking
-        warnings += refuse_unless_class([SOFTMAX], options)
-    return mean_score(scores), warnings
+    findings = []
+    if not is_clearly_better(scores, best_constant):
+        findings.append(Finding(Rule.USELESS_BASELINE, USELESS.format("a constant")))
+    if are_probabilities(goal, np.array(extremes)) and _needs_logits(goal, width):
+        findings.append(Finding(Rule.PROBABILITY_OUTPUTS, SOFTMAX if all(are_normalized) else SIGMOID))
+    return mean_score(scores), findings
+
+
+def _needs_logits(goal: Goal, width: int) -> bool:
+    """Return whether a final sigmoid or softmax changes the score. Neither changes a ranking or the top class."""
+    logits = goal.positions.logits if goal.positions else width
+    is_compared_with_zero = goal.definition.uses_top_class and (logits == 1 or goal.has_tags)
+    return goal.definition.takes_log_of_probability or is_compared_with_zero
 
 
 def _sums_to_one(goal: Goal, outputs: Array) -> bool:

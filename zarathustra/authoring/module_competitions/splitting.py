@@ -8,10 +8,10 @@ from typing import Final
 import numpy as np
 
 from zarathustra.core.errors import Invalid
+from zarathustra.core.findings import Finding, Rule
 from zarathustra.core.reasons import Reason
 from zarathustra.datasets.minimums import Minimums
 from zarathustra.datasets.splits import count_max_group_rows, count_max_leaderboard_rows, suggest_class
-from zarathustra.drafting.findings import refuse_unless_class
 from zarathustra.drafting.options import Options
 from zarathustra.drafting.row_identity import RepeatFinder, number_shared_groups
 from zarathustra.formats.preprocessing import Array
@@ -26,26 +26,28 @@ class Selection:
 
     positions: Array
     groups: Array | None
-    warnings: Sequence[str]
+    findings: Sequence[Finding]
 
 
 def select_test_rows(repeats: RepeatFinder, options: Options) -> Selection:
-    """Choose the test rows that are new so far. Raises Invalid(BAD_DATA) if too few are, or if a group is not."""
+    """Choose the test rows that are new so far. Raises Invalid(BAD_DATA) if too few are."""
     shared, groups = None, None
     if repeats.test.groups is not None:
         shared, groups = number_shared_groups(repeats.shared_groups, repeats.test.groups)
     positions, removed = _shuffle_new_rows(repeats, groups, options.minimums)
     groups = None if groups is None else groups[positions]
 
-    warnings, total = [], len(repeats.digests)
+    findings, total = [], len(repeats.digests)
     if count := repeats.count_repeated_validation_rows():
-        warnings.append(f"{count:,} validation rows repeat training rows, so they reward memorizing.")
+        message = f"{count:,} validation rows repeat training rows, so they reward memorizing."
+        findings.append(Finding(Rule.DUPLICATE_ROWS, message))
     if removed:
         count = total - len(positions)
-        warnings.append(f"{count:,} of the {total:,} test rows are left out as duplicates: {removed}.")
+        message = f"{count:,} of the {total:,} test rows are left out as duplicates: {removed}."
+        findings.append(Finding(Rule.DUPLICATE_ROWS, message))
     if options.group:
-        warnings += refuse_unless_class(check_groups(shared, groups, options.group, options.minimums), options)
-    return Selection(positions, groups, warnings)
+        findings += Finding.each(Rule.UNSAFE_GROUPS, check_groups(shared, groups, options.group, options.minimums))
+    return Selection(positions, groups, findings)
 
 
 def _shuffle_new_rows(repeats: RepeatFinder, groups: Array | None, minimums: Minimums) -> tuple[Array, str]:

@@ -7,6 +7,7 @@ from pathlib import Path
 
 import click
 
+from zarathustra.cli.accepting import accept_option, force_option
 from zarathustra.cli.context import (
     FILE,
     FOLDER,
@@ -20,6 +21,7 @@ from zarathustra.cli.context import (
 from zarathustra.cli.trust import trust_owner_option
 from zarathustra.core.types import Seed
 from zarathustra.sdk.network.config import Network
+from zarathustra.sdk.projects.saved_findings import settle_accepted
 from zarathustra.sdk.publishing.checking import run_checks
 from zarathustra.sdk.publishing.folders import load_project
 from zarathustra.system.sync_runner import run_interruptibly
@@ -34,7 +36,8 @@ test_set_option = click.option(
 @click.argument("folder", type=FOLDER)
 @click.option("--seed", type=HASH, help="Try this seed first, to reproduce a failure that named it.")
 @test_set_option
-@click.option("--force", is_flag=True, help="Turn the findings that `publish --force` overrides into warnings.")
+@accept_option
+@force_option
 @trust_owner_option
 @json_option
 @optional_network_option
@@ -45,6 +48,7 @@ def check(
     test_set: Path | None,
     as_json: bool,
     trust_owner: bool = False,
+    accept: tuple[str, ...] = (),
     force: bool = False,
 ) -> None:
     """Check the project in FOLDER as operators and contracts will, and score its baseline. Nothing is uploaded.
@@ -54,7 +58,9 @@ def check(
     first_seed = None if seed is None else Seed(seed)
     with reporting_progress("reading the project"), redirect_stdout(sys.stderr):  # unsandboxed code may print
         project = load_project(folder, test_set)
-        report = run_interruptibly(run_checks(project, network, seed=first_seed, trust_owner=trust_owner, force=force))
+        accepted = settle_accepted(folder, accept, force=force)
+        checks = run_checks(project, network, seed=first_seed, trust_owner=trust_owner, accepted=accepted)
+        report = run_interruptibly(checks)
     if as_json:
         echo_json(report.to_dict())
         return

@@ -12,7 +12,8 @@ import click
 from zarathustra.authoring.competitions.drafts import Draft
 from zarathustra.authoring.continuous.drafts import DURATION, REWARD, ContinuousDraft, ContinuousOptions
 from zarathustra.authoring.environments.episodes import Episodes
-from zarathustra.authoring.module_competitions.options import ModuleOptions
+from zarathustra.authoring.module_competitions.options import ModuleOptions, parse_module_accept
+from zarathustra.cli.accepting import accept_option
 from zarathustra.cli.context import FILE, PathType
 from zarathustra.cli.owner.init_environment import (
     ENVIRONMENT_OPTIONS,
@@ -20,6 +21,7 @@ from zarathustra.cli.owner.init_environment import (
     find_environment,
     is_saved_model,
 )
+from zarathustra.core.findings import parse_accept
 from zarathustra.drafting.options import Options
 from zarathustra.formats.preprocessing import DataLink
 from zarathustra.sdk.network.config import Network
@@ -32,7 +34,7 @@ MODULE_OPTIONS: Final = (
     *("module", "evaluator", "weights", "goal", "higher_is_better", "best", "reward", "duration"),
     *("packages", "max_new_tokens", "call", "env", *ENVIRONMENT_OPTIONS),
 )
-SHARED_OPTIONS: Final = ("metric", "licence", "after")
+SHARED_OPTIONS: Final = ("metric", "licence", "after", "accept")
 TEST_OPTIONS: Final = (
     "test",
     "validation",
@@ -44,6 +46,7 @@ TEST_OPTIONS: Final = (
     "ordered",
     "is_unproven",
     "hosted_at",
+    "rank",
     "force",
 )
 # The options that a competition on a module shares with a continuous project, and with other competitions.
@@ -80,9 +83,9 @@ def module_options(command: Callable[..., None]) -> Callable[..., None]:
             "--max-new-tokens",
             type=click.IntRange(1),
             metavar="COUNT",
-            help="With --module and --tokenizer: the longest completion of a language model, which is then scored on "
-            "the answers that it writes. --evaluator defines tasks(rng, n), and --module may name a function that "
-            "returns the model.",
+            help="The longest completion of a language model, which is then scored on text. --evaluator defines "
+            "tasks(rng, n). --module is a model's name on Hugging Face, or a function that returns a peft model, or "
+            "with --tokenizer any causal model.",
         ),
         click.option(
             "--weights",
@@ -121,7 +124,14 @@ def module_options(command: Callable[..., None]) -> Callable[..., None]:
             "--test",
             type=FILE,
             help="With --module: the rows to hide, on which your model was not trained. This file and --data hold "
-            "named arrays, as .npz or .safetensors.",
+            "named arrays, as .npz or .safetensors. They may hold chats, as .jsonl or .parquet, if --module is a "
+            "language model's name on Hugging Face.",
+        ),
+        click.option(
+            "--rank",
+            type=click.IntRange(1),
+            metavar="COUNT",
+            help="With --test and chats: the highest rank of an entry's LoRA adapter. By default 16.",
         ),
         click.option("--validation", type=FILE, help="With --test: public rows on which your model was not trained."),
         click.option(
@@ -170,9 +180,9 @@ def module_options(command: Callable[..., None]) -> Callable[..., None]:
         click.option(
             "--force",
             is_flag=True,
-            help="With --test and --after: go on although the module differs from the last round's, or although an "
-            "earlier round's rows are unavailable.",
+            help="With --test and --after: accept changed-module and uncompared-round.",
         ),
+        accept_option,
     )
     for option in reversed(options):
         command = option(command)
@@ -197,10 +207,17 @@ def init_module_competition(
     """Build the module that the options name, and write its competition."""
     with reporting_progress("building the module"), redirect_stdout(sys.stderr):  # the owner's code may print
         from zarathustra.authoring.continuous.model_source import build_module, load_function
+        from zarathustra.authoring.module_competitions.chats.rows import is_chat_file
         from zarathustra.authoring.module_competitions.creation import write_module_competition  # needs torch
 
         settings = dict(given)
-        module, source = build_module(settings.pop("module"), settings.pop("weights", None))
+        accept, force = settings.pop("accept", ()), settings.pop("force", False)
+        accepted = parse_module_accept(accept, force=force, after=given.get("after"))
+        module, source = settings.pop("module"), ""
+        if not is_chat_file(data) or ".py:" in module:
+            module, source = build_module(module, settings.pop("weights", None))
+        elif "weights" in settings:
+            raise click.UsageError("--weights needs a --module in a Python file")
         own = {field.name: settings.pop(field.name) for field in fields(ModuleOptions) if field.name in settings}
         for role in ("call", "loss"):
             if role in own:
@@ -213,7 +230,7 @@ def init_module_competition(
         if settings.pop("is_unproven", False):
             own["proven"] = False
         settings["links"] = [DataLink(url, digest.lower()) for url, digest in given.get("links", ())]
-        options = Options(**settings, has_module=True)
+        options = Options(**settings, has_module=True, accepted=accepted)
         module_settings = ModuleOptions(**own, module=module, source=source)
         return run_interruptibly(write_module_competition(folder, data, module_settings, options, network)), options
 
@@ -223,11 +240,12 @@ def init_from_module(folder: Path, given: Mapping[str, Any], network: Network | 
     with reporting_progress("building the module"), redirect_stdout(sys.stderr):  # the owner's code may print
         from zarathustra.authoring.continuous.model_source import load_function
         from zarathustra.authoring.environments.creation import EnvironmentTask, create_from_model  # needs torch
-        from zarathustra.authoring.text.creation import TextTask, create_text_project
-        from zarathustra.authoring.text.tokenizer import load_tokenizer
+        from zarathustra.authoring.language.creation import TextTask, create_language_project
+        from zarathustra.authoring.language.tokenizer import load_tokenizer
 
         env = find_environment(given["env"]) if "env" in given else None
-        model, source = _load_model(given, env)
+        is_named = "max_new_tokens" in given and "tokenizer" not in given and ".py:" not in given["module"]
+        model, source = (given["module"], None) if is_named else _load_model(given, env)
         episodes = Episodes(
             count=given.get("episodes"),
             max_steps=given.get("max_steps"),
@@ -241,10 +259,11 @@ def init_from_module(folder: Path, given: Mapping[str, Any], network: Network | 
         if "call" in settings:
             settings["call"] = load_function(given["module"], given["call"])
             source = f"{source}# Its `call` is {' '.join(given['call'].split())}\n"
-        options = ContinuousOptions(**settings, source=source)
-        if "tokenizer" in given:
-            task = TextTask(given["evaluator"], load_tokenizer(given["tokenizer"]), given.get("max_new_tokens"))
-            return run_interruptibly(create_text_project(folder, model, task, options, network))
+        options = ContinuousOptions(**settings, source=source, accepted=parse_accept(given.get("accept")))
+        if given.keys() & {"tokenizer", "max_new_tokens"}:
+            tokenizer = load_tokenizer(given["tokenizer"]) if "tokenizer" in given else None
+            task = TextTask(given["evaluator"], tokenizer, given.get("max_new_tokens"))
+            return run_interruptibly(create_language_project(folder, model, task, options, network))
         return run_interruptibly(create_from_model(folder, model, None, test, options, network))
 
 

@@ -10,9 +10,11 @@ from typing import Any, cast
 
 import click
 
+from zarathustra.cli.accepting import accept_options
 from zarathustra.cli.context import FILE, FOLDER, ID, NEW_FILE, Account, F, echo_json, signing_options, wrap
 from zarathustra.cli.help_layout import SectionedCommand
 from zarathustra.cli.running import act, read
+from zarathustra.core.findings import Accepted
 from zarathustra.core.formatting.spreadsheets import escape_cell
 from zarathustra.core.types import ProjectId
 from zarathustra.files.user_files import reserve_file
@@ -26,7 +28,7 @@ from zarathustra.system.atomic_files import PRIVATE
 
 
 def roster_options(command: F) -> F:
-    """Add --names and --count, which the command receives as `people`, and --key, --force and --output."""
+    """Add --names and --count, which the command receives as `people`, and the other options of a roster."""
 
     @click.option(
         "--names", type=FILE, help="The roster: a CSV or Excel export, or one name per line. It is never uploaded."
@@ -38,7 +40,7 @@ def roster_options(command: F) -> F:
         help="The roster's column that identifies students. By default, the one that you last invited with, or else "
         "the e-mail address, a student ID or the name.",
     )
-    @click.option("--force", is_flag=True, help="Accept a roster that may leave out or confuse students.")
+    @accept_options
     @click.option("--output", type=NEW_FILE, help="Write the CSV to this file, in an encoding that Excel detects.")
     @wraps(command)
     def with_people(*arguments: Any, names: Path | None, count: int | None, output: Path | None, **options: Any) -> Any:
@@ -63,7 +65,7 @@ def invite(  # noqa: PLR0913, PLR0917  (one parameter for each option)
     project_id: ProjectId,
     people: Roster,
     key: str | None,
-    force: bool,
+    accepted: Accepted,
     output: Path | None,
     website: str | None,
     replace: str | None,
@@ -73,7 +75,9 @@ def invite(  # noqa: PLR0913, PLR0917  (one parameter for each option)
 
     A person keeps the same link until you replace it, so run this again to add people, or to see who has joined.
     """
-    issue = partial(invitations.invite, website=website, replace=replace, key=key, force=force, notify=_print_notice)
+    issue = partial(
+        invitations.invite, website=website, replace=replace, key=key, accepted=accepted, notify=_print_notice
+    )
     issued = act(network, account.unlock(), lambda client: issue(client, project_id, people))
     _show_table(project_id, "invitations", issued, output, as_json=as_json)
     if as_json:

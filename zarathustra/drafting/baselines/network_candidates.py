@@ -36,6 +36,7 @@ MLP_WORK: Final = 15_000_000_000  # rows × parameters × epochs
 EPOCHS: Final = (5, 100)  # minimum and maximum
 MAX_BOOSTED_WIDTH: Final = 800  # features × trees of an iteration; wider data is reduced to COMPONENTS
 COMPONENTS: Final = 32
+MAX_COMPARED_CLASSES: Final = 20  # each class has its own trees, which cannot become the baseline
 IMAGE_BATCH: Final = 64
 
 
@@ -49,6 +50,8 @@ class NetworkCandidates:
     def __init__(self, problem: Problem, progress: Progress) -> None:
         self._problem = problem
         classes = len(problem.preprocessing.target.classes)
+        if classes > MAX_COMPARED_CLASSES:
+            self.names = (CONSTANT, LINEAR, MLP)
         network = describe_network(problem.inputs.shape[1:], classes)
         architecture = parse_architecture(network)
         self._head = [node for node in architecture.nodes if node.op == "Linear"]

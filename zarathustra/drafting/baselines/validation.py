@@ -7,6 +7,7 @@ from typing import Final
 import numpy as np
 
 from zarathustra.core.errors import Invalid
+from zarathustra.core.findings import Finding, Rule
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Micro
 from zarathustra.formats.metrics import get_metric
@@ -31,7 +32,7 @@ class Validation:
     runs: Mapping[str, PseudoValues]
     baseline: str
     remark: str = ""
-    warnings: Sequence[str] = ()
+    findings: Sequence[Finding] = ()
     is_on_test_set: bool = False  # an owner's module knows the public rows, and has no rivals
 
 
@@ -86,12 +87,13 @@ def is_clearly_better(model: PseudoValues, rival: PseudoValues) -> bool:
     return bool(leads.mean() > CLEAR_LEAD * leads.std(ddof=1) / len(leads) ** 0.5)
 
 
-def warn_about_useless_baseline(validation: Validation) -> list[str]:
+def warn_about_useless_baseline(validation: Validation) -> list[Finding]:
     """Return a warning unless the baseline is clearly better than a constant."""
     if is_clearly_better(validation.runs[validation.baseline], validation.runs[CONSTANT]):
         return []
-    return [
+    message = (
         "The baseline is not clearly better than a constant. Either the inputs say little about the target and luck "
-        "picks the winner, or the baseline misses something and the prize is easy to win. Check the target, the "
-        "split and the columns that were left out, or pass a better `model` (--model)."
-    ]
+        "picks the winner, or the baseline misses something and the prize is easy to win."
+    )
+    remedy = "Check the target, the split and the columns that were left out, or pass a better `model` (--model)."
+    return [Finding(Rule.USELESS_BASELINE, message, remedy)]

@@ -12,6 +12,7 @@ from typing import Any, Final
 import numpy as np
 
 from zarathustra.core.errors import Invalid
+from zarathustra.core.findings import Finding, Rule
 from zarathustra.core.reasons import Reason
 from zarathustra.datasets.features import Rows, format_count, take_rows
 from zarathustra.datasets.splits import (
@@ -24,7 +25,7 @@ from zarathustra.datasets.tables.decimal_marks import infer_decimal_mark
 from zarathustra.datasets.tables.table import RawTable
 from zarathustra.drafting.baselines.objectives import fit_constant_value
 from zarathustra.drafting.baselines.validation import CONSTANT, PseudoValues, Validation, score_outputs
-from zarathustra.drafting.findings import WeakBaseline, refuse_unless_class
+from zarathustra.drafting.findings import review_findings
 from zarathustra.drafting.labels import (
     Encoded,
     check_target_precision,
@@ -98,7 +99,7 @@ class _Layout:
     test_set: Encoded
     leaderboard: Encoded
     notes: dict[str, str]
-    warnings: list[str]
+    findings: list[Finding]
     has_public_key: bool  # whether the training table has the column of groups or times
 
 
@@ -121,6 +122,7 @@ def _build_parts(data: Path, options: Options, split: TableSplit | None, train: 
     """Build a competition on the files in `data`, which are the host's own unless they come from a `split`."""
     files = list_data_files(data)
     layout = _lay_out(files, options, split)
+    review_findings(layout.findings, options)  # before the training, which adds none that stops creation
     setup, evaluator, test_set, leaderboard = layout.setup, layout.evaluator, layout.test_set, layout.leaderboard
     has_board = len(leaderboard.targets) > 0
     known = leaderboard if has_board else test_set  # what is published says nothing about hidden rows if it need not
@@ -157,7 +159,8 @@ def _build_parts(data: Path, options: Options, split: TableSplit | None, train: 
         DATA_ARCHIVE: pack_data_files(files, secrets),
     }
     size = len(attachments[DATA_ARCHIVE]) / 2**20
-    about_prize = [WeakBaseline(f"{weakness} {OWN_PREDICTIONS}"), PROMISE] if weakness else [PROMISE]
+    about_prize = [Finding(Rule.WEAK_BASELINE, weakness, OWN_PREDICTIONS)] if weakness else []
+    about_prize.append(Finding(Rule.UNENFORCED_CODE, PROMISE))
     return Parts(
         architecture=architecture,
         baseline=encode_lookup(setup, template.metric, baseline),
@@ -171,7 +174,7 @@ def _build_parts(data: Path, options: Options, split: TableSplit | None, train: 
             "data": f"{format_count(len(files), 'file')}, {size:,.1f} MiB compressed, without dotfiles",
             **layout.notes,
         },
-        warnings=[*layout.warnings, *([] if options.is_class else about_prize)],
+        findings=[*layout.findings, *([] if options.is_class else about_prize)],
         leaderboard=leaderboard if has_board and _is_scorable(template, baseline, leaderboard) else None,
         attachments=attachments,
     )
@@ -215,7 +218,7 @@ def _lay_out(files: Mapping[str, Path], options: Options, split: TableSplit | No
     is_random = keys is None and not (solution.usage is not None and PUBLIC in solution.usage)
     equal = group_equal_rows(solution, test) if test and is_random else None
     hidden, board = _split(solution, setup, keys if equal is None else equal, options)
-    findings = []
+    leaks = []
     if (
         test
         and len(board)
@@ -224,9 +227,9 @@ def _lay_out(files: Mapping[str, Path], options: Options, split: TableSplit | No
         if is_random and not options.is_class:
             with suppress(Invalid):  # the finding says why the rows must be split in another way
                 return _lay_out(files, shared.split_by(options), split)
-        findings.append(shared.describe(test.name))
+        leaks.append(shared.describe(test.name))
     scored = np.append(hidden, board)
-    listed, warnings = _list_sample_rows(solution, setup, test, scored)
+    listed, findings = _list_sample_rows(solution, setup, test, scored)
     extras = {} if solution.weights is None else {WEIGHT: solution.weights.astype(np.float32)}
     if options.group and keys is not None:
         extras[GROUP] = number_groups(keys, scored).astype(np.int32)
@@ -236,12 +239,13 @@ def _lay_out(files: Mapping[str, Path], options: Options, split: TableSplit | No
     options.progress("looking for leaked labels")
     has_classes = bool(setup.target.classes)
     if split is None or test is None:
-        findings += find_leaks(solution, labels, files, test, options, has_classes=has_classes)
+        leaks += find_leaks(solution, labels, files, test, options, has_classes=has_classes)
     else:
-        findings += find_leaks_in_split(
+        leaks += find_leaks_in_split(
             solution, labels, test, options, has_classes=has_classes, has_own_ids=split.has_own_ids
         )
-    warnings += refuse_unless_class([*findings, *_check_precision(setup, solution, scored)], options)
+    findings += [*Finding.each(Rule.LEAKED_TARGET, leaks), *_check_precision(setup, solution, scored)]
+    findings += Finding.each(Rule.METRIC_MEANING, warn_about_tag_metric(setup, metric))
     test_set, notes = _encode_rows(setup, labels, extras, hidden, listed), dict(solution.notes)
     evaluator = leave_out_absent_classes(evaluator, test_set, list_predictable_classes(setup.target, training), notes)
     return _Layout(
@@ -258,7 +262,7 @@ def _lay_out(files: Mapping[str, Path], options: Options, split: TableSplit | No
             "sample": f"in the order of {test.name}" if test else "sorted by id, because no table has all test ids",
             **notes,
         },
-        warnings=[*(split.warnings if split else ()), *warnings, *warn_about_tag_metric(setup, metric)],
+        findings=[*(split.findings if split else ()), *findings],
         has_public_key=has_public_key,
     )
 
@@ -314,8 +318,8 @@ def _split(solution: Solution, setup: PredictionFiles, keys: Array | None, optio
 
 def _list_sample_rows(
     solution: Solution, setup: PredictionFiles, test: PublicTestTable | None, scored: Rows
-) -> tuple[Rows, list[str]]:
-    """Return the rows of the sample submission, and warnings. The solution's own order may follow its labels."""
+) -> tuple[Rows, list[Finding]]:
+    """Return the rows of the sample submission, and findings. The solution's own order may follow its labels."""
     rows = sort_ids(solution.ids) if test is None else test.order
     is_scored, most = np.isin(rows, scored), min(MAX_ROWS, MAX_ENTRY_BYTES // (4 * _count_outputs(setup)))
     if np.flatnonzero(is_scored)[-1] < max(most, len(scored)):  # an entry stores every row up to the last scored one
@@ -324,7 +328,7 @@ def _list_sample_rows(
         f"An entry cannot hold all {len(rows):,} rows, so {SAMPLE_SUBMISSION} lists only the {len(scored):,} that are "
         "scored, and entrants must pick these by id. To spare them that, remove the other rows from your files."
     )
-    return rows[is_scored], [warning]
+    return rows[is_scored], [Finding(Rule.INCOMPLETE_KIT, warning)]
 
 
 def _encode_rows(setup: PredictionFiles, labels: Array, extras: Columns, rows: Rows, listed: Rows) -> Encoded:
@@ -449,7 +453,7 @@ def _build_dummy_rows(template: Template, baseline: Array, extras: Columns) -> E
     return Encoded(numbers, _cast_targets(template.setup, targets), ones)
 
 
-def _check_precision(setup: PredictionFiles, solution: Solution, scored: Rows) -> list[str]:
+def _check_precision(setup: PredictionFiles, solution: Solution, scored: Rows) -> list[Finding]:
     as_table = RawPreprocessing((), setup.target, other_targets=setup.other_targets)
     labels = {name: values[scored] for name, values in solution.labels.items()}
     return check_target_precision(as_table, labels, setup.target.name)

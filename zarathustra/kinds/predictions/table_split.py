@@ -9,6 +9,7 @@ import numpy as np
 import pyarrow as pa
 
 from zarathustra.core.errors import Invalid
+from zarathustra.core.findings import Finding
 from zarathustra.core.reasons import Reason
 from zarathustra.datasets.features import Rows, format_count, is_classification
 from zarathustra.datasets.sources import is_image_folder, read_cells
@@ -53,7 +54,7 @@ class TableSplit(NamedTuple):
     has_own_ids: bool
     training: Path
     test: Path
-    warnings: list[str]
+    findings: list[Finding]
 
 
 def split_table(source: Path | Any, folder: Path, options: Options) -> TableSplit:
@@ -81,7 +82,7 @@ def split_table(source: Path | Any, folder: Path, options: Options) -> TableSpli
     skipped = keys if options.group else unpublished  # a copy of a row can be in another group
     inputs = hash_table_inputs(raw, [*labels, *own_ids, *skipped, ID_COLUMN, *filter(None, [marks])])
     split, targets = _split(raw, labels, deciding, inputs, random, options)
-    scored, warnings = leave_out_copies(split, inputs, hash_column(targets), options)
+    scored, findings = leave_out_copies(split, inputs, hash_column(targets), options)
     cells, lines = _arrange_rows(raw, split, marks, has_own_ids=bool(own_ids))
     rows, count = _list_rows(split), len(split.public)
     public = cells.drop_columns(unpublished)
@@ -104,7 +105,7 @@ def split_table(source: Path | Any, folder: Path, options: Options) -> TableSpli
     if marks is None and has_columns(raw.cells.column_names, [ID_COLUMN]):
         notes["careful"] = "the split column is gone, so the earlier training file gives away most of the hidden labels"
     hidden = replace(raw, cells=solution, lines=raw.lines[rows[count:]], notes=notes)
-    return TableSplit(hidden, lines, bool(own_ids), training, test, warnings)
+    return TableSplit(hidden, lines, bool(own_ids), training, test, findings)
 
 
 def _find_own_ids(raw: RawTable, options: Options) -> list[str]:

@@ -4,6 +4,7 @@ import re
 from collections.abc import Collection
 from typing import Final
 
+from zarathustra.core.findings import Finding, Rule
 from zarathustra.core.formatting.sentences import join_names
 from zarathustra.datasets.tables.table import Table
 from zarathustra.formats.metadata import clean_text
@@ -23,7 +24,7 @@ def list_unused_texts(table: Table, used: Collection[str]) -> list[str]:
     return names
 
 
-def warn_about_unused_texts(table: Table, names: list[str]) -> list[str]:
+def warn_about_unused_texts(table: Table, names: list[str]) -> list[Finding]:
     """Return a warning that suggests a prediction competition, if any columns are unused."""
     if not names:
         return []
@@ -34,4 +35,4 @@ def warn_about_unused_texts(table: Table, names: list[str]) -> list[str]:
     )
     if any(is_free_text(table.columns[name]) for name in names):
         warning += " To learn from one text alone, leave the other inputs out with `drop` (--drop)."
-    return [warning]
+    return [Finding(Rule.UNUSED_INPUT, warning)]

@@ -9,10 +9,10 @@ import numpy as np
 from safetensors.numpy import load
 
 from zarathustra.core.errors import Invalid
+from zarathustra.core.findings import Finding, Rule
 from zarathustra.core.reasons import Reason
 from zarathustra.datasets.splits import count_hidden_rows
 from zarathustra.datasets.tokens import load_tokens
-from zarathustra.drafting.findings import refuse_unless_class
 from zarathustra.drafting.options import Options
 from zarathustra.drafting.parts import Parts, count_scorable_rows, describe_scoring
 from zarathustra.drafting.row_identity import combine_hashes
@@ -60,7 +60,7 @@ def build_text_parts(corpus: Path, options: Options) -> Parts:
     notes = dict(describe_text(text))
     if (hidden_rows := (hidden.size - 1) // fitted.length) < round(options.holdout * rows):
         notes["holdout"] = f"adjusted to {hidden_rows / rows:.1%}, the most that operators can score"
-    hidden, warnings = leave_out_repeats(public, hidden, SHORTEST, notes, options)
+    hidden, findings = leave_out_repeats(public, hidden, SHORTEST, notes)
     if (length := (hidden.size - 1) // MIN_ROWS) < fitted.length:  # the rest must still have enough sequences
         fitted = replace(fitted, length=length)
         architecture = encode_document(describe_model(fitted.vocabulary, length))
@@ -82,7 +82,7 @@ def build_text_parts(corpus: Path, options: Options) -> Parts:
         test_set=test_set,
         validation=validation,
         notes=notes,
-        warnings=warnings,
+        findings=[*text.secrets, *findings],
     )
 
 
@@ -97,11 +97,11 @@ def split_text(fitted: TextPreprocessing, tokens: Array, share: float, *, most: 
 
 
 def leave_out_repeats(
-    public: Array, hidden: Array, min_length: int, notes: dict[str, str], options: Options
-) -> tuple[Array, list[str]]:
-    """Return the hidden tokens without the passages that also occur in the public text, and any warnings.
+    public: Array, hidden: Array, min_length: int, notes: dict[str, str]
+) -> tuple[Array, list[Finding]]:
+    """Return the hidden tokens without the passages that also occur in the public text, and any findings.
 
-    Raises Invalid(BAD_DATA) if the rest has too few sequences of `min_length` tokens for a prize.
+    If the rest has too few sequences of `min_length` tokens, all tokens stay, with an objection.
     """
     is_repeated = find_repeats(public, hidden)
     if not is_repeated.any():
@@ -112,7 +112,7 @@ def leave_out_repeats(
             f"{share:.0%} of the hidden text also occurs in the public text, so memorizing earns a gain. Too little is "
             "left without it: remove the repeated passages, or end the text with new ones."
         )
-        return hidden, refuse_unless_class([finding], options)
+        return hidden, [Finding(Rule.MEMORIZABLE_TEST, finding)]
     notes["duplicates"] = f"{is_repeated.sum():,} hidden tokens left out, in passages that the public text has too"
     return rest, []
 

@@ -171,6 +171,7 @@ class Zarathustra(Connection):
         entrants: int = DEFAULT_ENTRANTS,
         max_relayer_price: str | None = None,
         leave_test_set: bool | None = None,
+        accept: Sequence[str] = (),
         force: bool = False,
     ) -> ProjectHandle:
         """Check a project, upload its public files, and pay its reward pool and evaluation budget into escrow.
@@ -190,10 +191,13 @@ class Zarathustra(Connection):
                 or a tenth of a prize in ETH if that is less. Unless this is "0", at least one relayer must be paid.
             leave_test_set: Have a relayer keep the test set and release it. It can then read the labels and every
                 entry, so a prize on a public network rules this out. By default, it stays on your machine.
-            force: Publish despite a finding whose message offers this, and open a second project beside an equal one.
+            accept: The ids of the rules whose findings you accept, such as "weak-baseline". The folder remembers them,
+                except for those by which you could pay twice.
+            force: Accept every objection, except for those by which you could pay twice.
 
         Raises:
-            Invalid: A check failed, or your balance is too low.
+            Refusal: The checks have found errors, or objections that you have not accepted.
+            Invalid: The project is unusable, or your balance is too low.
         """
         from zarathustra.sdk.publishing.flow import publish_folder
         from zarathustra.sdk.publishing.relayer_quotes import RelayerBudget
@@ -202,7 +206,13 @@ class Zarathustra(Connection):
         return self.project(
             self.act(
                 lambda client, _tickets: publish_folder(
-                    client, Path(folder), test_set=hidden, budget=budget, leave=leave_test_set, force=force
+                    client,
+                    Path(folder),
+                    test_set=hidden,
+                    budget=budget,
+                    leave=leave_test_set,
+                    accept=accept,
+                    force=force,
                 )
             )
         )

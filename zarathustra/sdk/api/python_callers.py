@@ -2,31 +2,34 @@
 
 from collections.abc import Callable, Sequence
 from functools import wraps
+from inspect import signature
+from pathlib import Path
 from typing import ParamSpec, Protocol, TypeVar
 
+from zarathustra.core.findings import Finding
+from zarathustra.sdk.projects.finding_log import show_findings
 from zarathustra.telemetry.status_line import reporting_progress
-from zarathustra.telemetry.user_warnings import warn_user
 
 
-class HasWarnings(Protocol):
+class HasFindings(Protocol):
     @property
-    def warnings(self) -> Sequence[str]: ...
+    def findings(self) -> Sequence[Finding]: ...
 
 
 P = ParamSpec("P")
-R = TypeVar("R", bound=HasWarnings)
+R = TypeVar("R", bound=HasFindings)
 
 
-def reporting(step: str) -> Callable[[Callable[P, R]], Callable[P, R]]:
-    """Decorate a call so that it shows its progress, starting with `step`, and logs the warnings of its result."""
+def reporting(step: str, *, creates_folder: bool = True) -> Callable[[Callable[P, R]], Callable[P, R]]:
+    """Decorate a call on a `folder`, so that it shows its progress from `step` on, and logs its result's findings."""
 
     def decorate(call: Callable[P, R]) -> Callable[P, R]:
         @wraps(call)
         def report(*args: P.args, **kwargs: P.kwargs) -> R:
             with reporting_progress(step):
                 result = call(*args, **kwargs)
-            for warning in result.warnings:
-                warn_user(f"Warning: {warning}")
+            folder = signature(call).bind(*args, **kwargs).arguments["folder"]
+            show_findings(Path(folder), result.findings, is_new=creates_folder)
             return result
 
         return report

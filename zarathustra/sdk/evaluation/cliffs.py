@@ -16,6 +16,7 @@ from typing import Final
 
 import numpy as np
 
+from zarathustra.core.findings import Finding, Rule
 from zarathustra.core.statistics.worst_half import get_batching
 from zarathustra.core.types import Micro
 from zarathustra.formats.evaluators.evaluator import MAX_SAMPLES
@@ -38,13 +39,7 @@ Losses = Sequence[Array]  # of each sample in some rounds
 Evaluate = Callable[[Array], Losses]  # scores the baseline with a shift of its weights
 
 
-def describe_visibility(test_samples: int) -> str:
-    """Say how rare a failure a test can see."""
-    count = f"{test_samples:,}"
-    return f"a test has {count} samples, so a failure in 1 of {count} goes unseen in a third of the tests"
-
-
-def check_cliffs(artefacts: Artefacts, terms: Terms, baseline: Micro) -> list[str]:
+def check_cliffs(artefacts: Artefacts, terms: Terms, baseline: Micro) -> list[Finding]:
     """Search a small module's project for a cliff, and return a warning if there is one.
 
     The search has fixed seeds, and its limit counts work instead of time, so a busy machine gets the same result. It
@@ -72,7 +67,7 @@ def check_cliffs(artefacts: Artefacts, terms: Terms, baseline: Micro) -> list[st
         f"a test has only {test_samples:,} samples. A model that is no better on average can then win by luck."
     )
     advice = _advise(jump / break_even * test_samples, terms.rounds)
-    return [f"{warning} {advice}"]
+    return [Finding(Rule.RARE_FAILURE, warning, advice)]
 
 
 def _advise(needed: float, rounds: int) -> str:

@@ -5,8 +5,8 @@ from dataclasses import replace
 from typing import Final
 
 from zarathustra.core.errors import Invalid, Retry
+from zarathustra.core.findings import Finding, Rule
 from zarathustra.core.types import Seed
-from zarathustra.formats.engines import ENGINE_SPECS
 from zarathustra.formats.python_evaluator import PythonEvaluator
 from zarathustra.formats.spec import ProjectSpec
 from zarathustra.scoring.evaluation import Score
@@ -14,7 +14,7 @@ from zarathustra.scoring.jobs import ScoringJob
 from zarathustra.scoring.owner_code.messages import CPU_SECONDS
 from zarathustra.scoring.owner_code.profiling import Profile, Times, parse_profile, write_wrapper
 from zarathustra.scoring.owner_code.runner import compute_round_seconds
-from zarathustra.scoring.scorer import DEFAULT_SCORE_SECONDS, LARGE_TIMES
+from zarathustra.scoring.scorer import compute_model_seconds
 from zarathustra.sdk.evaluation.unsandboxed import score_unsandboxed
 
 MAX_ROUNDS: Final = 4  # that are profiled
@@ -22,11 +22,10 @@ NEAR_LIMIT: Final = 0.5  # an operator's CPU may be half as fast as the owner's
 CLOCKS: Final = ("of CPU time in your code", "including the model")  # in the order of `Times`
 
 
-async def check_durability(score: Score, job: ScoringJob, seeds: Sequence[Seed], spec: ProjectSpec) -> list[str]:
+async def check_durability(score: Score, job: ScoringJob, seeds: Sequence[Seed], spec: ProjectSpec) -> list[Finding]:
     """Profile the baseline's first round on some of these seeds, and return warnings."""
     profiles = [await profile_round(score, replace(job, seed=seed)) for seed in seeds[:MAX_ROUNDS]]
-    is_large = ENGINE_SPECS[spec.architecture.engine].is_large
-    model_seconds = DEFAULT_SCORE_SECONDS * LARGE_TIMES / job.rounds if is_large else 0.0
+    model_seconds = compute_model_seconds(job)
     return list_warnings([profile for profile in profiles if profile], spec.python_evaluator, model_seconds)
 
 
@@ -51,17 +50,18 @@ async def _run_until_error(score: Score, job: ScoringJob) -> str:
     return ""
 
 
-def list_warnings(profiles: Sequence[Profile], declared: PythonEvaluator, model_seconds: float = 0.0) -> list[str]:
+def list_warnings(profiles: Sequence[Profile], declared: PythonEvaluator, model_seconds: float = 0.0) -> list[Finding]:
     """Return the warnings for these rounds. `model_seconds` is the extra time that a large model gets in each."""
     if not profiles:
         return []
     limits = Times(CPU_SECONDS, compute_round_seconds(declared.calls) + model_seconds)
-    warnings = [
+    deprecated = [
         "The evaluator uses a deprecated feature, and will fail once operators upgrade to a version without it. "
         f"Replace it before you publish: evaluator.py, {deprecation}"
         for deprecation in sorted({profile.deprecation for profile in profiles if profile.deprecation})
     ]
-    return warnings + (_check_time(profiles, limits) or _check_spare_calls(profiles, limits, declared))
+    slow = _check_time(profiles, limits) or _check_spare_calls(profiles, limits, declared)
+    return [*Finding.each(Rule.DEPRECATED_FEATURE, deprecated), *Finding.each(Rule.SLOW_ROUNDS, slow)]
 
 
 def _check_time(profiles: Sequence[Profile], limits: Times) -> list[str]:

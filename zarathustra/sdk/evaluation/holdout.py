@@ -5,12 +5,10 @@ A competition's evaluator contains no code and its engine is bit-exact, so this 
 
 import asyncio
 from collections.abc import Sequence
-from hashlib import sha256
 from typing import Final
 
 import numpy as np
 
-from zarathustra.core.bounded_dict import BoundedDict
 from zarathustra.core.errors import Invalid
 from zarathustra.core.outcomes import Code
 from zarathustra.core.promotion import Scores, compute_holdout_gain
@@ -27,6 +25,7 @@ from zarathustra.scoring.engines import build_graph
 from zarathustra.scoring.holdout import measure_blocks, score_blocks, validate_baseline
 from zarathustra.scoring.metrics import MICRO
 from zarathustra.scoring.rows import RowScorer
+from zarathustra.sdk.bases import prepare_pinned_base
 from zarathustra.sdk.evaluation.self_tests import run_self_tests
 from zarathustra.sdk.projects.definition import Artefacts
 from zarathustra.store.cid import parse_cid
@@ -35,8 +34,6 @@ from zarathustra.wire.evaluator import EvaluateResult
 
 NO_TEST_SET: Final = "the evaluator declares no hidden test set"
 UNDECLARED: Final = "the test set is not what the evaluator declares"
-
-_scored_baselines: Final = BoundedDict[tuple[bytes, ...], None](16)
 
 
 async def score_test_set(artefacts: Artefacts, test_set: bytes, challengers: Sequence[bytes] = ()) -> list[Scores]:
@@ -49,20 +46,7 @@ async def score_test_set(artefacts: Artefacts, test_set: bytes, challengers: Seq
     Retry(SANDBOX_UNAVAILABLE) if this machine fails the scoring engine's self-test.
     """
     await asyncio.to_thread(validate_test_set, artefacts, test_set)
-    scores = await score_as_operators(artefacts, test_set, challengers)
-    _scored_baselines[await asyncio.to_thread(_hash_inputs, artefacts, test_set)] = None
-    return scores
-
-
-async def validate_baseline_once(artefacts: Artefacts, test_set: bytes) -> None:
-    """Raise like `score_test_set`, unless this process has scored these files already, which can take minutes."""
-    if await asyncio.to_thread(_hash_inputs, artefacts, test_set) not in _scored_baselines:
-        await score_test_set(artefacts, test_set)
-
-
-def _hash_inputs(artefacts: Artefacts, test_set: bytes) -> tuple[bytes, ...]:
-    files = (artefacts.architecture, artefacts.evaluator, artefacts.parameters, artefacts.base, test_set)
-    return tuple(sha256(file).digest() for file in files)
+    return await score_as_operators(artefacts, test_set, challengers)
 
 
 async def score_as_operators(artefacts: Artefacts, test_set: bytes, challengers: Sequence[bytes]) -> list[Scores]:
@@ -71,6 +55,7 @@ async def score_as_operators(artefacts: Artefacts, test_set: bytes, challengers:
     They also accept a file with the training file's row count, and any split into IPFS blocks. If entrants refused such
     a file, it would pass its check, nobody would claim, and the owner would get a guaranteed prize back.
     """
+    await prepare_pinned_base(artefacts.architecture)
     return await asyncio.to_thread(_score_all, artefacts, test_set, challengers)
 
 

@@ -6,11 +6,16 @@ from typing import Final, NamedTuple
 
 import numpy as np
 
-from zarathustra.core.errors import Invalid
-from zarathustra.core.reasons import Reason
+from zarathustra.core.findings import Finding, Rule
 from zarathustra.core.rewards import compute_reward
-from zarathustra.core.statistics.worst_half import compute_proven_gain, get_batching, pool_scores
+from zarathustra.core.statistics.worst_half import (
+    compute_proven_gain,
+    compute_standard_error,
+    get_batching,
+    pool_scores,
+)
 from zarathustra.core.types import Micro
+from zarathustra.formats.cap_texts import check_test_noise
 from zarathustra.formats.measures import MAX_EXPONENT, ONE
 from zarathustra.scoring.owner_code.arrays import Array
 from zarathustra.sdk.projects.definition import Terms
@@ -33,20 +38,27 @@ class Luck(NamedTuple):
     steady: int
 
 
-def check_luck(baseline: Sequence[Micro], terms: Terms) -> list[str]:
-    """Raise Invalid(BAD_TERMS) if resubmitting models like the baseline pays. Warn if it takes a steady model."""
+def check_noise(baseline: Sequence[Micro], terms: Terms) -> list[Finding]:
+    """Run `check_luck` on the scores of the baseline's rounds, and warn if they make rewards erratic."""
+    erratic = check_test_noise(terms, compute_standard_error(baseline, terms.rounds))
+    return [*check_luck(baseline, terms), *Finding.each(Rule.NOISY_TEST, erratic)]
+
+
+def check_luck(baseline: Sequence[Micro], terms: Terms) -> list[Finding]:
+    """Report an error if resubmitting models like the baseline pays, and a warning if it takes a steady model."""
     luck = estimate_luck(baseline, terms.rounds, partial(compute_reward, terms))
     if luck.similar > terms.fee:
-        raise Invalid(
-            Reason.BAD_TERMS,
-            f"luck would pay: a model that is no better than the baseline earns {luck.similar / terms.fee:.1f} fees "
-            f"per try on average. {REMEDIES}. Or raise the fee and the bond in terms.toml",
+        message = (
+            f"Luck would pay: a model that is no better than the baseline earns {luck.similar / terms.fee:.1f} fees "
+            "per try on average."
         )
+        return [Finding(Rule.LUCK_PAYS, message, f"{REMEDIES}. Or raise the fee and the bond in terms.toml.")]
     if luck.steady > terms.fee:
-        return [
+        message = (
             "A few extreme rounds dominate the baseline's mean, and a test often misses them. A model with the "
-            f"champion's mean could then earn {luck.steady / terms.fee:.1f} fees per try by luck. {REMEDIES}."
-        ]
+            f"champion's mean could then earn {luck.steady / terms.fee:.1f} fees per try by luck."
+        )
+        return [Finding(Rule.NOISY_TEST, message, f"{REMEDIES}.")]
     return []
 
 

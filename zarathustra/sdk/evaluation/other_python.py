@@ -9,6 +9,7 @@ from tempfile import TemporaryDirectory
 from typing import Final
 
 from zarathustra.core.errors import Invalid, Retry
+from zarathustra.core.findings import Finding, Rule
 from zarathustra.core.promotion import ModelRun
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Micro
@@ -18,14 +19,13 @@ from zarathustra.scoring.owner_code.libraries import PYTHON, TESTED_PYTHONS, is_
 from zarathustra.scoring.owner_code.runner import ENVIRONMENT
 from zarathustra.scoring.scorer import Scorer
 from zarathustra.sdk.evaluation.partial_jobs import score_needed_rounds
-from zarathustra.sdk.projects.objections import Objection
 from zarathustra.telemetry.status_line import report_step
 
 # Prints the interpreter's own path, because a version manager's launcher needs more than the sandbox's environment.
 PROBE: Final = "import sys, numpy; print(numpy.__version__, sys.executable)"
 
 
-async def check_other_python(job: ScoringJob, first: ModelRun, tolerance: Micro) -> tuple[str, ...]:
+async def check_other_python(job: ScoringJob, first: ModelRun, tolerance: Micro) -> tuple[Finding, ...]:
     """Return an objection if another Python gives other scores than `first`. Raises Invalid if it fails there."""
     if (found := await _find_other_python()) is None:
         return ()
@@ -41,11 +41,11 @@ async def check_other_python(job: ScoringJob, first: ModelRun, tolerance: Micro)
     differing = sum(abs(ours - theirs) > tolerance for ours, theirs in zip(first.scores, other.scores, strict=True))
     if not differing:
         return ()
-    objection = Objection(
+    message = (
         f"On {command}, {differing} of {len(first.scores)} rounds get another score, so operators with different "
-        "versions of Python would disagree, and your tasks may not settle. Remove code that depends on the version."
+        "versions of Python would disagree, and your tasks may not settle."
     )
-    return (objection,)
+    return (Finding(Rule.PYTHON_DEPENDENT_SCORES, message, "Remove code that depends on the version."),)
 
 
 async def score_on(executable: str, job: ScoringJob) -> ModelRun:

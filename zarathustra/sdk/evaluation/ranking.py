@@ -12,6 +12,7 @@ from typing import Final
 import numpy as np
 from numpy.typing import NDArray
 
+from zarathustra.core.findings import Finding, Rule
 from zarathustra.core.sub_seeds import sub_seed
 from zarathustra.core.types import Micro, Seed
 from zarathustra.formats.architecture import Architecture
@@ -48,13 +49,14 @@ class Reversal:
     real_loss: Micro
 
 
-def describe_reversal(reversal: Reversal) -> str:
-    return (
+def object_to_reversal(reversal: Reversal) -> Finding:
+    message = (
         "The augmentation reverses the ranking of models: a small model that is tuned to it gains "
         f"{reversal.paid_gain / MICRO:.3f} in {reversal.metric} by your evaluator, but loses "
-        f"{reversal.real_loss / MICRO:.3f} on held-out rows. You would pay for worse models. Hide a test set in a "
-        "competition instead, with `holdout` (--holdout)."
+        f"{reversal.real_loss / MICRO:.3f} on held-out rows. You would pay for worse models."
     )
+    remedy = "Hide a test set in a competition instead, with `holdout` (--holdout)."
+    return Finding(Rule.REVERSED_RANKING, message, remedy)
 
 
 def find_reversal(artefacts: Artefacts, *, rounds: int) -> Reversal | None:

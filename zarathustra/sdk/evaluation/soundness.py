@@ -7,11 +7,11 @@ from typing import Final
 import numpy as np
 
 from zarathustra.core.errors import Invalid
+from zarathustra.core.findings import Finding, Rule
 from zarathustra.core.promotion import ModelRun, compute_gain
 from zarathustra.core.reasons import Reason
-from zarathustra.core.statistics.worst_half import compute_proven_gain, compute_standard_error
+from zarathustra.core.statistics.worst_half import compute_proven_gain
 from zarathustra.core.types import MAX_SCORE_MICRO, ZERO_ADDRESS, Micro, Seed
-from zarathustra.formats.cap_texts import check_test_noise
 from zarathustra.formats.measures import ONE, Measure
 from zarathustra.formats.score_scale import find_score_scale
 from zarathustra.formats.spec import ProjectSpec
@@ -27,25 +27,30 @@ from zarathustra.sdk.evaluation.clipping import (
 )
 from zarathustra.sdk.evaluation.durability import check_durability
 from zarathustra.sdk.evaluation.inspection import Change, Inspection, inspect_round
-from zarathustra.sdk.evaluation.lucky_wins import check_luck
+from zarathustra.sdk.evaluation.lucky_wins import check_noise
 from zarathustra.sdk.evaluation.probes import build_probes
 from zarathustra.sdk.projects.definition import Terms
-from zarathustra.sdk.projects.objections import Objection
 
 SEEDS: Final = tuple(Seed(bytes([number]) * 32) for number in range(6))  # two could pick the same scenario by chance
 MAX_RUNS: Final = 8  # on which a perfect model is tried
 MANY_CLIPPED: Final = 0.05
 SAME_SCORE: Final = "every model has the same score, whatever it predicts"
 SAME_DATA: Final = "every seed gives the same test data, so a model that memorizes them would win"
-SAME_INPUTS: Final = (
+SAME_INPUTS: Final = Finding(
+    Rule.CONSTANT_INPUTS,
     "The model gets the same inputs for every seed, so it can overfit them: draw the inputs from `rng`, or an "
-    "environment's start from `self.np_random`."
+    "environment's start from `self.np_random`.",
 )
-SAME_ROUNDS: Final = Objection("Every round has the same score: make sure that the test data come from `rng`.")
-NEEDS_POSITIVE_SCORE: Final = "A winner needs a score above 0. If yours is a negated loss, lower min_gain."
-SOLVES_NOTHING: Final = (
+SAME_ROUNDS: Final = Finding(
+    Rule.CONSTANT_ROUNDS, "Every round has the same score: make sure that the test data come from `rng`."
+)
+NEEDS_POSITIVE_SCORE: Final = Finding(
+    Rule.NEEDS_POSITIVE_SCORE, "A winner needs a score above 0.", "If yours is a negated loss, lower min_gain."
+)
+SOLVES_NOTHING: Final = Finding(
+    Rule.SOLVES_NOTHING,
     "Your baseline seems to solve nothing, so these checks cannot show that a better model would get a better score. "
-    "Train it a little before you publish. Otherwise, the first and easiest steps also earn much of the reward."
+    "Train it a little before you publish. Otherwise, the first and easiest steps also earn much of the reward.",
 )
 UNDECLARED_OUTPUTS: Final = (
     'metadata.json must say what evaluator.py gets from a model that ends in a sigmoid or softmax: "rawOutputs": true '
@@ -56,38 +61,38 @@ UNDECLARED_OUTPUTS: Final = (
 
 async def validate_soundness(
     score: Score, job: ScoringJob, runs: Mapping[Seed, ModelRun], spec: ProjectSpec, terms: Terms
-) -> tuple[str, ...]:
-    """Check a project by its baseline's `runs`, which include that of `job`, and return any warnings and objections.
+) -> tuple[Finding, ...]:
+    """Check a project by its baseline's `runs`, which include that of `job`, and return any findings.
 
     Raises Invalid(BAD_EVALUATOR) if the test data ignore the seed, a loss is negative, or the score ignores the model.
     So it does if the metadata do not say whether a Python evaluator gets probabilities or logits from any model.
     Raises Invalid(BAD_TERMS) if not even a perfect model would win.
     """
-    warnings, first, all_runs = [], runs[job.seed], list(runs.values())
+    findings, first, all_runs = [], runs[job.seed], list(runs.values())
     is_gated = terms.gate != ZERO_ADDRESS  # its tasks run on other data
     if spec.has_python_evaluator:
         if spec.has_open_architecture and spec.metadata.has_raw_outputs is None:
             raise Invalid(Reason.BAD_EVALUATOR, UNDECLARED_OUTPUTS)
         await _require_no_negative_losses(score, job, runs, spec)
-        warnings += await _check_model_matters(score, job, first, spec)
-        warnings += await check_durability(score, job, list(runs), spec)
+        findings += await _check_model_matters(score, job, first, spec)
+        findings += await check_durability(score, job, list(runs), spec)
     if not is_gated:
-        warnings += await _check_seeding(score, job, all_runs, spec)
-        warnings += _check_terms(all_runs[:MAX_RUNS], spec, terms)
+        findings += await _check_seeding(score, job, all_runs, spec)
+        findings += _check_terms(all_runs[:MAX_RUNS], spec, terms)
         if spec.measure.goal is not None:
             sample = [round_score for run in all_runs for round_score in run.scores]
-            warnings += check_luck(sample, terms)
-            warnings += check_test_noise(terms, compute_standard_error(sample, terms.rounds))
+            findings += check_noise(sample, terms)
     if (share := await measure_clipped_share(score, job, first, spec)) >= MANY_CLIPPED:
         setting = "LOSS_RANGE" if spec.has_python_evaluator else "loss_range"
-        warnings.append(
+        message = (
             f"{format_share(share)} of the baseline's losses are clipped at {setting}, so its score is too good, and "
-            f"progress on those samples may go unpaid. Raise {setting}, or train the baseline first."
+            "progress on those samples may go unpaid."
         )
-    return tuple(warnings)
+        findings.append(Finding(Rule.CLIPPED_LOSSES, message, f"Raise {setting}, or train the baseline first."))
+    return tuple(findings)
 
 
-async def _check_seeding(score: Score, job: ScoringJob, runs: Sequence[ModelRun], spec: ProjectSpec) -> list[str]:
+async def _check_seeding(score: Score, job: ScoringJob, runs: Sequence[ModelRun], spec: ProjectSpec) -> list[Finding]:
     is_constant = len({one for run in runs for one in run.scores}) == 1
     if not spec.has_python_evaluator:
         if is_constant and not job.data and _generates_same_samples(spec):
@@ -131,7 +136,7 @@ async def _require_no_negative_losses(
         raise Invalid(Reason.BAD_EVALUATOR, f"{why}. {fix}")
 
 
-async def _check_model_matters(score: Score, job: ScoringJob, first: ModelRun, spec: ProjectSpec) -> list[str]:
+async def _check_model_matters(score: Score, job: ScoringJob, first: ModelRun, spec: ProjectSpec) -> list[Finding]:
     """Raise Invalid if neither noise as the model's outputs nor other weights change the losses, or warn if the
     baseline may just solve nothing.
 
@@ -165,7 +170,7 @@ async def _decides_by_outputs(score: Score, job: ScoringJob, plain: Inspection) 
     return await inspect_round(score, job, change=Change.INFINITY) is not None
 
 
-def _check_terms(runs: Sequence[ModelRun], spec: ProjectSpec, terms: Terms) -> list[str]:
+def _check_terms(runs: Sequence[ModelRun], spec: ProjectSpec, terms: Terms) -> list[Finding]:
     """Raise Invalid(BAD_TERMS) if a perfect model would beat none of the runs. Warn if that is only likely."""
     if terms.open_blocks <= terms.seed_delay + 1:
         raise Invalid(Reason.BAD_TERMS, "open_blocks: the project would close before its baseline is scored; raise it")
@@ -174,7 +179,8 @@ def _check_terms(runs: Sequence[ModelRun], spec: ProjectSpec, terms: Terms) -> l
         return _check_goal(runs, baseline, measure, terms)
     headroom = measure.find_headroom(baseline)
     if headroom is None and measure.is_best_assumed:
-        return [Objection(f"The baseline beats {measure.format_score(0)}, the perfect value: choose another `best`.")]
+        message = f"The baseline beats {measure.format_score(0)}, the perfect value: choose another `best`."
+        return [Finding(Rule.BEATEN_BEST, message)]
     best = Micro(MAX_SCORE_MICRO if headroom is None else baseline + headroom)
     bounds = []
     for run in runs:
@@ -183,7 +189,7 @@ def _check_terms(runs: Sequence[ModelRun], spec: ProjectSpec, terms: Terms) -> l
             is_doubtful = measure.best is None and 0 <= -baseline < terms.min_gain
             return [NEEDS_POSITIVE_SCORE] if is_doubtful else []
     fix = "Use more samples or rounds, a smaller loss range, or a harder problem"
-    if spec.has_own_module:
+    if spec.has_own_model:
         fix = "Create the project again from these weights with a goal, which can pay for gains at any scale"
     elif max(bounds) > 0:
         fix = f"Set min_gain well below {max(bounds) / ONE:f} in terms.toml, or scale the losses up"
@@ -196,7 +202,7 @@ def _check_terms(runs: Sequence[ModelRun], spec: ProjectSpec, terms: Terms) -> l
     )
 
 
-def _check_goal(runs: Sequence[ModelRun], baseline: Micro, measure: Measure, terms: Terms) -> list[str]:
+def _check_goal(runs: Sequence[ModelRun], baseline: Micro, measure: Measure, terms: Terms) -> list[Finding]:
     """Raise Invalid(BAD_TERMS) if nobody can win a project with a goal. Object if its baseline meets the goal."""
     start = f"baseline has {measure.format_score(baseline)}"
     # If rounds can beat the best value, a perfect model's rounds are unknown.
@@ -208,9 +214,8 @@ def _check_goal(runs: Sequence[ModelRun], baseline: Micro, measure: Measure, ter
                 why = "a win needs more than a perfect model gains. Create the project again from these weights"
             raise Invalid(Reason.BAD_TERMS, f"nobody can win: the {start}, and {why}")
     if measure.has_reached_goal(baseline):
-        return [
-            Objection(f"The {start}, which already meets the goal of {measure.format_goal()}: choose a harder goal.")
-        ]
+        message = f"The {start}, which already meets the goal of {measure.format_goal()}: choose a harder goal."
+        return [Finding(Rule.GOAL_ALREADY_MET, message)]
     return []
 
 

@@ -12,6 +12,7 @@ from importlib.util import find_spec
 from typing import Final
 
 from zarathustra.core.errors import Retry
+from zarathustra.core.findings import Finding, Rule
 from zarathustra.core.promotion import ModelRun
 from zarathustra.core.reasons import Reason
 from zarathustra.formats.open_architecture import parse_any_architecture
@@ -30,9 +31,10 @@ from zarathustra.scoring.scorer import Scorer
 from zarathustra.sdk.evaluation.partial_jobs import list_needed_rounds
 from zarathustra.sdk.evaluation.self_tests import run_self_tests
 
-NOT_SANDBOXED: Final = (
+NOT_SANDBOXED: Final = Finding(
+    Rule.NOT_SANDBOXED,
     "The operators' sandbox was not tried, because this machine has none. It limits time and memory, and has no files "
-    "or network, so the result there may differ."
+    "or network, so the result there may differ.",
 )
 NEEDS_TRUST: Final = (
     "this machine cannot sandbox the owner's code. If you have read evaluator.py and any packed-code/, and trust it, "

@@ -107,7 +107,7 @@ class Terms:
     guaranteed: Wei = Wei(0)  # the part of `max_reward` that a competition's winner gets for any gain
     read_in: Token | None = field(default=None, compare=False, repr=False)  # the token that `terms.toml` was read in
     invited_entries: int = 0  # how many entries count for each invited account; zero if anybody can enter
-    allow_uncapped: bool = field(default=False, compare=False)  # whether `force` may drop the cap on an older market
+    allow_uncapped: bool = field(default=False, compare=False)  # whether the owner may drop the cap on an older market
 
     @property
     def is_class(self) -> bool:

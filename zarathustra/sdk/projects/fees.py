@@ -5,6 +5,7 @@ from fractions import Fraction
 from math import ceil
 from typing import Final
 
+from zarathustra.core.findings import Finding, Rule
 from zarathustra.core.formatting.amounts import Token
 from zarathustra.core.gas_costs import GasQuote, format_gas_price
 from zarathustra.core.types import Wei
@@ -39,23 +40,22 @@ def describe_coverage(fee: Wei, gas: GasQuote) -> str:
     return f"covers the operators' gas up to {highest} (now {current})"
 
 
-def check_gas(fee: Wei, token: Token, gas: GasQuote | None) -> list[str]:
+def check_gas(fee: Wei, token: Token, gas: GasQuote | None) -> list[Finding]:
     """Return a warning with a better fee if this one does not cover the operators' gas at the current price."""
     if gas is None or fee >= gas.cost:
         return []
     better = token.format(int(Context(prec=2, rounding=ROUND_UP).create_decimal(gas.high_cost)), grouped=False)
-    return [
-        f"Operators would lose money: the fee of {token.format(fee)} only {describe_coverage(fee, gas)}. "
-        f'Set fee = "{better}" in terms.toml, or wait for cheaper gas.'
-    ]
+    message = f"Operators would lose money: the fee of {token.format(fee)} only {describe_coverage(fee, gas)}."
+    return [Finding(Rule.LOW_FEE, message, f'Set fee = "{better}" in terms.toml, or wait for cheaper gas.')]
 
 
-def check_fees(prize: Wei, fee: Wei, token: Token) -> list[str]:
+def check_fees(prize: Wei, fee: Wei, token: Token) -> list[Finding]:
     """Return a warning if the evaluations that the owner pays for cost a tenth of the prize or more."""
     cost = PAID_EVALUATIONS * fee
     if not prize or cost < prize * FEES_SHARE:
         return []
-    return [
+    message = (
         f"The three evaluations that you pay for cost {token.format(cost)}, which is {cost / prize:.0%} of the prize. "
         f"They cost less than a tenth of a prize above {token.format(int(cost / FEES_SHARE))}."
-    ]
+    )
+    return [Finding(Rule.HIGH_FEES, message)]

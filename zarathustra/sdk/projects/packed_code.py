@@ -12,10 +12,11 @@ from packaging.utils import canonicalize_name
 
 from zarathustra.core.decoding import decode_leniently
 from zarathustra.core.errors import Invalid
+from zarathustra.core.findings import Finding, Rule
 from zarathustra.files.user_files import write_file
 from zarathustra.formats.packages.contents import Library, Packages, read_packages
-from zarathustra.formats.source_checks import check_encoding, validate_no_secret
-from zarathustra.formats.versions import has_packages
+from zarathustra.formats.source_checks import check_encoding, check_for_secret
+from zarathustra.formats.versions import has_packages, has_tokenizer
 
 # No import statement can name this folder, so a training script never runs the owner's code by accident.
 PACKED_CODE: Final = "packed-code"
@@ -35,8 +36,9 @@ their import path.
 """
 ENVIRONMENT_ADVICE: Final = """\
 The test is a Gymnasium environment, which `make_env()` in `evaluator.py` builds. Calling that yourself runs the owner's
-code outside the sandbox. If the owner used Stable-Baselines3, the first lines of `model.py` show how to construct the
-model. Load the champion with `zarathustra.load_champion(model, ".")`, call `learn`, and pass the model to `submit`.
+code outside the sandbox. If the owner used Stable-Baselines3 or sb3-contrib, the first lines of `model.py` show how to
+construct the model. Load the champion with `zarathustra.load_champion(model, ".")`, call `learn`, and pass the model to
+`submit`. The function `choose_actions` shows whether operators apply action masks, or carry a recurrent state.
 
 """
 OWN_FILES: Final = (
@@ -76,7 +78,8 @@ class Comparison:
 def find_packages(evaluator: bytes, data: bytes) -> Packages | None:
     """Return an evaluator's packages, or None if it has none or operators would refuse them."""
     with suppress(Invalid):
-        return read_packages(data) if has_packages(evaluator) else None
+        if has_packages(evaluator) and ((packages := read_packages(data)).files or not has_tokenizer(evaluator)):
+            return packages
     return None
 
 
@@ -90,22 +93,21 @@ def describe_packages(packages: Packages) -> dict[str, str]:
     return notes
 
 
-def validate_own_files(packages: Packages) -> None:
-    """Raise Invalid if one of the owner's packed files has a secret. The libraries are public already."""
-    for path in packages.own_files:
-        validate_no_secret(path, packages.files[path].read())
+def check_own_files(packages: Packages) -> list[Finding]:
+    """Search the owner's packed files for secrets. The libraries are public already."""
+    found = (check_for_secret(path, packages.files[path].read(), Rule.SECRET_IN_CODE) for path in packages.own_files)
+    return [finding for findings in found for finding in findings]
 
 
-def check_licences(packages: Packages) -> list[str]:
+def check_licences(packages: Packages) -> list[Finding]:
     """Return warnings about licences that bind whoever passes a library on."""
-    warnings = []
-    for library in packages.manifest.libraries:
-        if any(word in library.licence.upper() for word in COPYLEFT):
-            warnings.append(
-                f"Publishing distributes {library.name} under a copyleft licence ({library.licence}), whose terms may "
-                "also apply to your evaluator."
-            )
-    return warnings
+    messages = [
+        f"Publishing distributes {library.name} under a copyleft licence ({library.licence}), whose terms may also "
+        "apply to your evaluator."
+        for library in packages.manifest.libraries
+        if any(word in library.licence.upper() for word in COPYLEFT)
+    ]
+    return Finding.each(Rule.COPYLEFT_LIBRARY, messages)
 
 
 def unpack(packages: Packages, folder: Path) -> list[Path]:

@@ -1,7 +1,7 @@
 """Checks, before a successor is published, that its predecessor has no winner that it would pay for again."""
 
 import json
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
@@ -11,6 +11,7 @@ from zarathustra.chain.calls import fetch_head
 from zarathustra.chain.market import BASELINE_INDEX
 from zarathustra.chain.stored import StoredProject
 from zarathustra.core.errors import Retry
+from zarathustra.core.findings import Finding, Rule
 from zarathustra.core.offers import build_successor_command
 from zarathustra.core.project import ProjectStatus
 from zarathustra.core.reasons import Reason
@@ -20,7 +21,6 @@ from zarathustra.sdk.network.client import Reader
 from zarathustra.sdk.network.polling import poll
 from zarathustra.sdk.projects.definition import Artefacts, Terms
 from zarathustra.sdk.projects.models import fetch_model_cid
-from zarathustra.sdk.projects.objections import OVERRIDE, Objector
 from zarathustra.sdk.projects.packed_code import is_environment_test
 from zarathustra.sdk.projects.scoring import is_in_competition
 from zarathustra.store.unixfs import compute_cid
@@ -35,6 +35,19 @@ def encode_record(project_id: ProjectId, champion: SubmissionIndex) -> bytes:
 
 
 @dataclass(frozen=True)
+class Comparison:
+    """The findings about other projects, and the closed ones whose `queues` may still yield a champion."""
+
+    findings: Sequence[Finding] = ()
+    queues: Sequence[ProjectId] = ()
+
+    def list_findings(self) -> list[Finding]:
+        """Return the findings, and one for each queue."""
+        risk = "still has submissions in its queue. If one wins, both projects will pay for it."
+        return [*self.findings, *(Finding(Rule.QUEUED_SUBMISSIONS, f"Project {one} {risk}") for one in self.queues)]
+
+
+@dataclass(frozen=True)
 class PredecessorCheck:
     """Compares an unpublished project with its predecessor's state. Any other project passes."""
 
@@ -43,70 +56,46 @@ class PredecessorCheck:
     artefacts: Artefacts
     terms: Terms
 
-    async def list_warnings(self) -> list[str]:
-        """Return all findings, without waiting or refusing."""
-        warnings: list[str] = []
-        await self.run(Objector(warnings.append, force=True))
-        return warnings
-
-    async def run(self, objector: Objector) -> None:
-        """Object if the predecessor is unknown, can still be won, or has a champion that the baseline lacks.
-
-        A closed predecessor's queue is waited for, unless the objections are overridden.
-        """
+    async def run(self) -> Comparison:
+        """Object if the predecessor is unknown, can still be won, or has a champion that the baseline lacks."""
         spec = self.artefacts.spec
         if spec.metadata.predecessor is None or spec.is_competition:
-            return
+            return Comparison()
         project_id = ProjectId(spec.metadata.predecessor)
         if project_id not in await self.reader.market.fetch_project_ids():
-            finding = f"This project continues project {project_id}, which does not exist on this network"
-            objector.object_to(Reason.BAD_ARGUMENT, f'{finding}. Remove "{PREDECESSOR}" from metadata.json.')
-            return
-        await self._check_future_wins(project_id, objector)
-        champion = (await self.reader.market.fetch_stored_project(project_id)).champion_index
-        known = await self._find_known_champion(project_id, champion)
-        if known is None:
-            finding = f"The baseline is no model of project {project_id}, whose champion is public and may beat it"
-            objector.object_to(Reason.NEW_CHAMPION, f"{finding}. {self._advise_successor(project_id)}")
-        elif known < champion:
-            finding = (
-                f"The baseline is outdated: submission {champion} has won project {project_id} since this folder was "
-                "created, and anybody could sell you that public model again"
-            )
-            objector.object_to(Reason.NEW_CHAMPION, f"{finding}. {self._advise_successor(project_id)}")
+            message = f"This project continues project {project_id}, which does not exist on this network."
+            remedy = f'Remove "{PREDECESSOR}" from metadata.json.'
+            return Comparison([Finding(Rule.UNKNOWN_PREDECESSOR, message, remedy)])
+        future = await self._check_future_wins(project_id)  # first, so that no win falls between the two checks
+        return Comparison([*future.findings, *await self._check_baseline(project_id)], future.queues)
 
-    async def _check_future_wins(self, project_id: ProjectId, objector: Objector) -> None:
+    async def _check_future_wins(self, project_id: ProjectId) -> Comparison:
         if await is_in_competition(self.reader, project_id):
-            if not (await self.reader.holdout.fetch_competition(project_id)).phase.is_over:
-                finding = f"Competition {project_id} is not over, so this project may pay for its winner a second time"
-                objector.object_to(Reason.WRONG_PHASE, f"{finding}. Publish after it has ended.")
-            return
+            if (await self.reader.holdout.fetch_competition(project_id)).phase.is_over:
+                return Comparison()
+            message = f"Competition {project_id} is not over, so this project may pay for its winner a second time."
+            return Comparison([Finding(Rule.OPEN_PREDECESSOR, message, "Publish after it has ended.")])
         head = await fetch_head(self.reader.rpc)
         project = await self.reader.market.fetch_stored_project(project_id)
         if is_open(project, head.number):
-            finding = f"Project {project_id} is still open, so both projects would pay for the same gain"
-            advice = f"Close it first, with `zarathustra project close {project_id}` (`project.close()` in Python)."
-            objector.object_to(Reason.WRONG_PHASE, f"{finding}. {advice}")
-        elif not objector.force:
-            await self._wait_for_queue(project_id, objector.warn)
-        elif count_queued(project):
-            objector.warn(describe_queue(project_id))
+            message = f"Project {project_id} is still open, so both projects would pay for the same gain."
+            remedy = f"Close it first, with `zarathustra project close {project_id}` (`project.close()` in Python)."
+            return Comparison([Finding(Rule.OPEN_PREDECESSOR, message, remedy)])
+        return Comparison(queues=[project_id] if count_queued(project) else [])
 
-    async def _wait_for_queue(self, project_id: ProjectId, report: Callable[[str], None]) -> None:
-        """Wait through any outage of the node. The queue empties, because keepers expire stuck submissions."""
-        reported = ""
-        async for project in poll(lambda: self.reader.market.fetch_stored_project(project_id)):
-            if isinstance(project, Retry):
-                state = "the node does not answer"
-            elif queued := count_queued(project):
-                state = f"{queued} left"
-            else:
-                return
-            if state != reported:
-                report(
-                    f"Waiting for the submissions to project {project_id}, which may still win: {state}. {OVERRIDE}."
-                )
-            reported = state
+    async def _check_baseline(self, project_id: ProjectId) -> list[Finding]:
+        champion = (await self.reader.market.fetch_stored_project(project_id)).champion_index
+        known = await self._find_known_champion(project_id, champion)
+        if known is None:
+            message = f"The baseline is no model of project {project_id}, whose champion is public and may beat it."
+        elif known < champion:
+            message = (
+                f"The baseline is outdated: submission {champion} has won project {project_id} since this folder was "
+                "created, and anybody could sell you that public model again."
+            )
+        else:
+            return []
+        return [Finding(Rule.OUTDATED_BASELINE, message, self._advise_successor(project_id))]
 
     async def _find_known_champion(self, project_id: ProjectId, champion: SubmissionIndex) -> int | None:
         """Return the latest champion that the baseline accounts for. Folders of release 0.8.0 have no record of it."""
@@ -150,8 +139,20 @@ def is_open(project: StoredProject, block: int) -> bool:
     return project.status in (ProjectStatus.BASELINE, ProjectStatus.OPEN) and block <= project.open_until
 
 
-def describe_queue(project_id: ProjectId) -> str:
-    return f"Project {project_id} still has submissions in its queue. If one wins, both projects will pay for it."
+async def wait_for_queue(reader: Reader, project_id: ProjectId, report: Callable[[str], None]) -> None:
+    """Wait through any outage of the node. The queue empties, because keepers expire stuck submissions."""
+    reported = ""
+    async for project in poll(lambda: reader.market.fetch_stored_project(project_id)):
+        if isinstance(project, Retry):
+            state = "the node does not answer"
+        elif queued := count_queued(project):
+            state = f"{queued} left"
+        else:
+            return
+        if state != reported:
+            waiting = f"Waiting for the submissions to project {project_id}, which may still win: {state}."
+            report(f"{waiting} To go on anyway, accept {Rule.QUEUED_SUBMISSIONS}.")
+        reported = state
 
 
 def count_queued(project: StoredProject) -> int:

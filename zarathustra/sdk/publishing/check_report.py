@@ -4,6 +4,7 @@ from dataclasses import asdict, dataclass, field, replace
 from typing import Final
 
 from zarathustra.core.competition import Rules
+from zarathustra.core.findings import Finding, Level, Rule, summarize
 from zarathustra.core.formatting.classes import HOST_GRADES_RULE
 from zarathustra.core.formatting.competitions import describe_keeper
 from zarathustra.core.formatting.dates import format_date, format_duration
@@ -45,7 +46,7 @@ HIGH_SKEW: Final = 1.0  # about three standard errors for 64 normally distribute
 
 @dataclass(frozen=True)
 class CheckReport:
-    """The findings about a project that passed its checks. `print(report)` shows them as `project check` does.
+    """The results for a project that passed its checks. `print(report)` shows them as `project check` does.
 
     Attributes:
         project: The project's files and terms.
@@ -54,7 +55,8 @@ class CheckReport:
         not_checked: The checks that were skipped and why; empty if all of them ran.
         recall: How much a model gains by memorizing the test rows, if those are public.
         reversal: Set if the project's augmentation ranks a worse model above a better one.
-        overridden: The findings that would have refused the project without `force`.
+        overridden: The sentences of the objections that `accept` or `force` has waived.
+        findings: The problems that have not stopped the check, each with its rule.
     """
 
     project: LocalProject = field(repr=False)
@@ -64,21 +66,23 @@ class CheckReport:
     recall: Recall | None = None
     reversal: Reversal | None = None
     overridden: tuple[str, ...] = ()
+    findings: tuple[Finding, ...] = ()
 
     def __str__(self) -> str:
-        return format_rows(self.describe())
+        rows = {topic: text for topic, text in self.describe().items() if topic != "warning"}
+        return format_rows(rows | summarize(self.findings))
 
     @property
     def warnings(self) -> list[str]:
-        """The problems that do not prevent publishing, as sentences."""
-        return _list_warnings(self)
+        """The findings as sentences."""
+        return list(map(str, self.findings))
 
     def describe(self) -> dict[str, str]:
-        """Return the findings as sentences, by topic."""
+        """Return the results as sentences, by topic."""
         return _describe(self)
 
     def to_dict(self) -> dict[str, object]:
-        """Return the findings as plain values, with the keys of `project check --json`."""
+        """Return the results as plain values, with the keys of `project check --json`."""
         return _to_document(self)
 
 
@@ -96,18 +100,26 @@ def _to_document(report: CheckReport) -> dict[str, object]:
         "ceilings": ceilings,
         "rounds": terms.rounds,
         **{name: getattr(terms, name) if terms.are_amounts_known else None for name in AMOUNTS},
-        "warnings": _list_warnings(report),
+        "warnings": report.warnings,
+        "findings": [finding.to_document() for finding in report.findings],
         "deadline": terms.deadline or None,
         "level": float(find_level(project.artefacts.evaluator) or 0) or None,
         "measure": asdict(project.measure),
         "test_data": project.test_data,
-        "tried": asdict(tried) if isinstance(tried, Preflight) else None,
+        "tried": _preflight_to_document(tried) if isinstance(tried, Preflight) else None,
         "baseline": asdict(tried) if isinstance(tried, CompetitionPreflight) else None,
         "recall": report.recall and asdict(report.recall),
         "reversal": report.reversal and asdict(report.reversal),
         "engine_warning": check_engine_rounding(project.artefacts) or None,
         "not_checked": report.not_checked or None,
     }
+
+
+def _preflight_to_document(tried: Preflight) -> dict[str, object]:
+    document = {name: value for name, value in asdict(tried).items() if name != "findings"}
+    for name, level in {"warnings": Level.WARNING, "objections": Level.OBJECTION}.items():
+        document[name] = [str(finding) for finding in tried.findings if finding.rule.level is level]
+    return document
 
 
 def _describe(report: CheckReport) -> dict[str, str]:
@@ -122,8 +134,8 @@ def _describe(report: CheckReport) -> dict[str, str]:
     else:
         rows |= _describe_continuous(project, tried)
         rows["uploads"] = project.spec.metadata.drop_box or "the operators' gateways or upload service"
-    if warnings := _list_warnings(report):
-        rows["warning"] = " ".join(warnings)
+    if report.findings:
+        rows["warning"] = " ".join(map(Finding.describe, report.findings))
     return rows | {
         "terms": "accepted",
         **({"pool": f"{terms.currency.format(terms.pool)}: pays rewards"} if terms.pool else {}),
@@ -182,22 +194,18 @@ def _describe_commitment(terms: Terms, rules: Rules) -> str:
     )
 
 
-def _list_warnings(report: CheckReport) -> list[str]:
-    """Return a project's warnings, such as too little time, expensive fees, or estimates for another baseline."""
-    project, terms, tried = report.project, report.project.terms, report.tried
-    warnings = [*project.warnings, *report.overridden]
-    if isinstance(tried, Reason):  # nothing was scored
-        return warnings
+def check_scores(project: LocalProject, tried: Preflight | CompetitionPreflight) -> list[Finding]:
+    """Return what scoring has shown, such as too little time, expensive fees, or estimates for another baseline."""
     if isinstance(tried, Preflight):  # a continuous project
-        return [*_check_untrained(tried, project.measure), *warnings, *tried.warnings]
-    warnings += [text for text in check_fees(terms.max_reward, terms.fee, terms.currency) if text not in warnings]
+        return [*Finding.each(Rule.UNTRAINED_MODEL_WINS, _check_untrained(tried, project.measure)), *tried.findings]
+    terms = project.terms
+    findings = check_fees(terms.max_reward, terms.fee, terms.currency)
     if tried.needed_blocks > terms.attempt_blocks * terms.max_attempts:
-        warnings.append(
-            "Operators may not score the largest allowed entry in time: lower the ceilings, or hide fewer rows."
-        )
+        message = "Operators may not score the largest allowed entry in time: lower the ceilings, or hide fewer rows."
+        findings.append(Finding(Rule.SLOW_ROUNDS, message))
     if _differs_from_estimate(project, tried.test_score):
-        warnings.append(_describe_new_estimate(project, tried.test_score))
-    return warnings
+        findings.append(Finding(Rule.STALE_ESTIMATE, _describe_new_estimate(project, tried.test_score)))
+    return findings
 
 
 def _check_untrained(tried: Preflight, measure: Measure) -> list[str]:
@@ -218,7 +226,7 @@ def _differs_from_estimate(project: LocalProject, test_score: Micro) -> bool:
     measured, estimated = (compute_loss(project.measure, score) for score in (test_score, metadata.baseline_score))
     lower, higher = sorted((measured, estimated))
     # A module's estimate comes from the test set itself, and is only rounded, by less than the margin of a proof.
-    highest_plausible = lower + (metadata.margin or 0) if project.spec.has_own_module else MAX_LOSS_RATIO * lower
+    highest_plausible = lower + (metadata.margin or 0) if project.spec.has_own_model else MAX_LOSS_RATIO * lower
     return higher > highest_plausible + MIN_FULL_GAIN
 
 
@@ -227,7 +235,7 @@ def _describe_new_estimate(project: LocalProject, test_score: Micro) -> str:
     loss = compute_loss(project.measure, test_score)
     rounded_loss = int(float(f"{loss:.3g}"))  # the exact score on the hidden rows must not be published
     rounded_score = (project.measure.best or 0) - rounded_loss
-    has_prize = (project.measure.is_plain_gain or project.spec.has_own_module) and not project.terms.is_class
+    has_prize = (project.measure.is_plain_gain or project.spec.has_own_model) and not project.terms.is_class
     in_terms = f", and baseline_loss = {rounded_loss / ONE:.6f} in terms.toml" if has_prize else ""
     return (
         "The baseline scores very differently on the hidden rows than the estimate that entrants see. If you have "
@@ -277,7 +285,7 @@ def _describe_scoring(
         rows = {"baseline": f"{test} on the hidden test set{also}"}
     else:
         rows = _describe_preflight(tried, project.measure)
-        if project.spec.has_own_module:  # its terms are derived, and a larger min_gain would rule out later progress
+        if project.spec.has_own_model:  # its terms are derived, and a larger min_gain would rule out later progress
             del rows["suggested"]
     terms, time = project.terms, f"{tried.needed_blocks} blocks of {block_seconds:.3g} s"
     if project.has_network_tasks:

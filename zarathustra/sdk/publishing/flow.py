@@ -1,4 +1,7 @@
-"""The steps of publishing a project's folder, which `project publish` and the Python API share."""
+"""The one sequence that publishes a project's folder: `prepare_publication` checks, and `complete_publication` pays.
+
+`project publish` asks for confirmation between the two, and `publish_folder` runs both for the Python API.
+"""
 
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
@@ -7,6 +10,7 @@ from typing import Final
 
 from zarathustra.chain.block_time import fetch_block_seconds
 from zarathustra.core.errors import Invalid, ZarathustraError
+from zarathustra.core.findings import Accepted, Finding, Rule, collect_findings, decide
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Address, ProjectId
 from zarathustra.formats.metadata import declare_counting, set_host_grades, set_released_by
@@ -26,15 +30,14 @@ from zarathustra.sdk.evaluation.unsandboxed import NOT_SANDBOXED, open_unsandbox
 from zarathustra.sdk.network.client import Client, Reader
 from zarathustra.sdk.network.config import Network
 from zarathustra.sdk.network.relayers import list_relayers
+from zarathustra.sdk.projects.finding_log import show_findings
 from zarathustra.sdk.projects.hosted_files import validate_hosted_rows
-from zarathustra.sdk.projects.objections import OVERRIDE, Objector
-from zarathustra.sdk.projects.predecessor import PredecessorCheck
+from zarathustra.sdk.projects.predecessor import Comparison, PredecessorCheck, wait_for_queue
 from zarathustra.sdk.projects.quotes import quote_project, validate_funds
+from zarathustra.sdk.projects.saved_findings import settle_accepted
 from zarathustra.sdk.publishing.check_report import CheckReport
-from zarathustra.sdk.publishing.checking import check_contents
+from zarathustra.sdk.publishing.checking import check_contents, list_harmless_rules
 from zarathustra.sdk.publishing.folders import (
-    NO_GOAL,
-    NO_RELEASE_KEY,
     LocalProject,
     fit_to_network,
     load_project,
@@ -51,27 +54,43 @@ from zarathustra.sdk.publishing.relayer_quotes import (
     fetch_quotes,
 )
 from zarathustra.sdk.publishing.siblings import SiblingCheck
-from zarathustra.sdk.publishing.twins import Twin, find_twin, object_to_twin
+from zarathustra.sdk.publishing.twins import find_twins
 from zarathustra.sdk.submissions.retrying import Notice, Notify, build_warning, log_notice
 from zarathustra.telemetry.status_line import report_step, reporting_progress
 
-NO_GRADING: Final = (
+NO_GRADING: Final = Finding(
+    Rule.UNGRADABLE_CLASS,
     "You cannot grade this class on your own machine, because the network file lists no relayer that could keep the "
-    "entries. Publish it on a network that has one."
+    "entries.",
+    "Publish it on a network that has one.",
 )
 WITHOUT_RELAYERS: Final = "To pay none, set `max_relayer_price` (--max-relayer-price) to 0."
 
 
 @dataclass(frozen=True)
 class Publication:
-    """A project as it will be published, and the journal of its payment.
+    """A project that has passed its checks, as it will be published, and the journal of its payment.
 
     `existing` is the account's open project with the same files and terms. If there is one, nothing is left to do.
+    `findings` are for the owner to read, and `not_tried` says why this machine could not run the evaluator.
     """
 
     project: LocalProject
     payment: Payment
     existing: ProjectId | None = None
+    findings: Sequence[Finding] = ()
+    not_tried: Reason | None = None
+    plan: FreeEntryPlan | None = None
+
+
+@dataclass(frozen=True)
+class Published:
+    """A new project, and the URLs of the relayers that were paid, keep its leaderboard, and keep its test set."""
+
+    project_id: ProjectId
+    paid: list[str]
+    leaderboard: str
+    keeper: str
 
 
 async def publish_folder(
@@ -81,141 +100,139 @@ async def publish_folder(
     test_set: Path | None = None,
     budget: RelayerBudget | None = None,
     leave: bool | None = None,
+    accept: Sequence[str] = (),
     force: bool = False,
 ) -> ProjectId:
     """Check and publish the project in a folder. A repeated call finishes or returns the same project.
 
-    `test_set` is the hidden test set, if it is not next to the folder. A competition's relayers are paid within
-    `budget`, and `leave` is as in `declare_release`. Raises Invalid if a check fails or the account cannot pay for the
-    project itself.
+    `test_set` is the hidden test set, if it is not next to the folder. Raises as `prepare_publication` does.
     """
-    reader, account = client.reader, client.address
     with reporting_progress("reading the project"):
         local = load_project(folder, test_set)
-        publication = await prepare_publication(reader, account, local, log_notice, leave=leave, force=force)
+        accepted = settle_accepted(folder, accept, force=force)
+        sources = {"public source": local.describe_sources()} if local.sources else {}
+        for topic, text in (sources | local.describe_packages()).items():  # the checks leave time to interrupt the call
+            log_notice(Notice(topic, text))
+        publication = await prepare_publication(
+            client.reader, client.address, local, log_notice, budget=budget, leave=leave, accepted=accepted
+        )
         if publication.existing is not None:
             log_notice(Notice("published", describe_existing(publication.existing)))
             return publication.existing
-        project, payment = publication.project, publication.payment
-        if project.sources:
-            log_notice(Notice("public source", project.describe_sources()))
-        for topic, text in project.describe_packages().items():
-            log_notice(Notice(topic, text))
-        for warning in project.warnings:  # before the scoring, which leaves time to interrupt the call
-            log_notice(build_warning(warning))
-        if not payment.is_begun:
-            report = await check_before_paying(reader, account, project, log_notice, force=force)
-            if isinstance(report.tried, Reason):
-                log_notice(build_warning(f"The evaluator was not tried: {report.tried.long}"))
-        if plan := await plan_free_entry(reader, account, project, payment, budget or RelayerBudget(), force=force):
-            log_plan(plan)
-        report_step("uploading the public files and paying")
-        project_id = await pay_for_project(client, project, payment)
-        paid = await send_payments(client, project_id, plan, log_notice) if plan else []
-        await share_labels(reader, project, project_id, log_notice, paid=paid)
-        await share_test_set(reader, account, project, project_id, log_notice)
-    payment.finish()
-    return project_id
+        show_findings(folder, publication.findings)
+        if publication.not_tried:
+            log_notice(build_warning(f"The evaluator was not tried: {publication.not_tried.long}"))
+        if publication.plan:
+            log_plan(publication.plan)
+        published = await complete_publication(client, publication, log_notice)
+    publication.payment.finish()
+    return published.project_id
 
 
 async def prepare_publication(
-    reader: Reader, account: Address, project: LocalProject, notify: Notify, *, leave: bool | None, force: bool
+    reader: Reader,
+    account: Address,
+    project: LocalProject,
+    notify: Notify,
+    *,
+    budget: RelayerBudget | None = None,
+    leave: bool | None = None,
+    accepted: Accepted = frozenset(),
 ) -> Publication:
-    """Settle a project's terms and rules. Raises Invalid if the network cannot host it, or if it duplicates another.
+    """Settle a project's terms and rules, run all checks, and choose the relayers to pay within `budget`.
 
-    Once the payment has begun, nothing is refused: the project must be finished, whichever release began it.
+    `leave` is as in `declare_release`. Raises Refusal with all findings that are not `accepted`, and Invalid if the
+    network cannot host the project or the account cannot pay for it. Once the payment has begun, nothing is refused:
+    the project must be finished, even if the account is now empty or the deadline has passed.
     """
+    budget, network = budget or RelayerBudget(), reader.network
     project = await fit_to_network(reader, project)
     payment = open_project_payment(reader.deployment, account, project)
-    project = declare_grading(declare_release(project, reader.network, leave=leave), reader.network)
+    project = declare_grading(declare_release(project, network, leave=leave), network)
     if payment.is_begun:
-        return Publication(project, payment)
-    twin = await _search_for_twin(reader, account, project, notify, force=force)
-    if twin and twin.is_identical and not force:
-        return Publication(project, payment, twin.project_id)
-    project = await validate_hosting(reader, project, force=force)
-    if project.lacks_goal and not force:
-        raise Invalid(Reason.BAD_TERMS, NO_GOAL.removesuffix("."))
-    objector = _build_objector(notify, force=force)
-    require_relayed_entries(project, reader.network, objector)
-    if twin:
-        object_to_twin(twin, objector)
-    return Publication(project, payment)
+        plan = await plan_free_entry(reader, account, project, payment, budget)
+        return Publication(project, payment, findings=project.findings, plan=plan)
+    identical, about_twins = await find_twins(reader, account, project)
+    if identical is not None and Rule.SECOND_PROJECT not in accepted:
+        return Publication(project, payment, identical)
+
+    with collect_findings() as findings:
+        findings.extend(about_twins)
+        project, about_network = await validate_hosting(reader, project)
+        findings.extend(about_network)
+        findings.extend(check_grading(project, network))
+        findings.extend(await _check_published_data(reader, account, project))
+        validate_funds(await quote_project(reader, account, project.terms))
+        report = await check_contents(project, await fetch_block_seconds(reader.rpc))
+        plan = await plan_free_entry(reader, account, project, payment, budget)
+        findings.extend([*report.findings, *check_free_entry(plan, budget)])
+
+    accepted |= list_harmless_rules(project)
+    if not network.relayers:  # a release key serves only entries that a relayer keeps
+        accepted |= {Rule.NO_RELEASE_KEY}
+    others = await _compare_with_champions(reader, account, report)
+    while others.queues and Rule.QUEUED_SUBMISSIONS not in accepted:
+        decide([*others.findings, *findings], accepted)  # nobody should wait for a refusal
+        for project_id in others.queues:
+            await wait_for_queue(reader, project_id, lambda text: notify(build_warning(text)))
+        others = await _compare_with_champions(reader, account, report)
+    shown = decide([*others.list_findings(), *findings], accepted)
+    not_tried = report.tried if isinstance(report.tried, Reason) else None
+    return Publication(project, payment, findings=shown, not_tried=not_tried, plan=plan)
 
 
-def require_relayed_entries(project: LocalProject, network: Network, objector: Objector) -> None:
-    """Object to a competition whose entries no relayer can keep, so that entrants must return and nobody can grade."""
-    if project.lacks_release_key and network.relayers and not objector.force:  # it is among the project's warnings
-        objector.object_to(Reason.BAD_TERMS, NO_RELEASE_KEY)
-    if project.terms.is_class and not network.relayers:
-        objector.object_to(Reason.BAD_SETTING, NO_GRADING)
-
-
-async def _search_for_twin(
-    reader: Reader, account: Address, project: LocalProject, notify: Notify, *, force: bool
-) -> Twin | None:
-    """Run `find_twin`. With `force`, its failure is only a warning, since an open project's file may be lost."""
-    try:
-        return await find_twin(reader, account, project)
-    except ZarathustraError as error:
-        finding = "Your open projects could not be compared with this one"
-        if not force:
-            error.add_note(f"{finding}. {OVERRIDE}.")
-            raise
-        notify(build_warning(f"{finding}: {error.message}."))
-        return None
+async def complete_publication(client: Client, publication: Publication, notify: Notify) -> Published:
+    """Pay for a project and its relayers, and give those their files. Call `payment.finish` once the user knows."""
+    reader, project, plan = client.reader, publication.project, publication.plan
+    report_step("uploading the public files and paying")
+    project_id = await _pay_for_project(client, project, publication.payment)
+    paid = await send_payments(client, project_id, plan, notify) if plan else []
+    leaderboard = await share_labels(reader, project, project_id, notify, paid=paid)
+    keeper = await share_test_set(reader, client.address, project, project_id, notify)
+    return Published(project_id, paid, leaderboard, keeper)
 
 
 def describe_existing(project_id: ProjectId) -> str:
     return f"project {project_id} is already open with the same files and terms, so nothing was paid"
 
 
-async def check_before_paying(
-    reader: Reader, account: Address, project: LocalProject, notify: Notify, *, force: bool
-) -> CheckReport:
-    """Run the checks of `project check`, and those of the account's funds and earlier projects. Raises Invalid.
+def check_grading(project: LocalProject, network: Network) -> list[Finding]:
+    return [NO_GRADING] if project.terms.is_class and not network.relayers else []
 
-    `notify` gets the warnings that are not among the project's own. Skip this once the payment has begun: a paid
-    project must be finished even if the account is now empty or the deadline has passed.
-    """
-    objector, artefacts, terms = _build_objector(notify, force=force), project.artefacts, project.terms
-    await PredecessorCheck(reader, project.folder, artefacts, terms).run(objector)
+
+async def _check_published_data(reader: Reader, account: Address, project: LocalProject) -> list[Finding]:
+    """Object to hidden rows that are public. Raises Invalid if the test set is spent, or if others cannot keep data."""
     await validate_unused(reader, project.test_set)
-    if project.test_set:
-        from zarathustra.sdk.competitions.host.public_rows import PublicRowsCheck  # the table readers load slowly
-
-        report_step("comparing the hidden rows with your other projects")
-        await PublicRowsCheck(reader, project.folder, artefacts, project.test_set).run(account, objector)
     await validate_hosted_rows(project.spec.metadata, reader.network)
     if url := project.spec.metadata.released_by:
         info = await list_relayers(reader.network, first=url)[0].fetch_info()
         if objection := info.find_format_objection(project.spec.opt_in_formats):
             raise Invalid(Reason.BAD_ARGUMENT, f"{url} cannot keep the test set: {objection}")
-    validate_funds(await quote_project(reader, account, terms))
-    report = await check_contents(project, await fetch_block_seconds(reader.rpc), force=force)
-    shown = project.warnings
-    for warning in report.warnings:
-        if warning not in shown:
-            objector.warn(warning)
+    if not project.test_set:
+        return []
+    from zarathustra.sdk.competitions.host.public_rows import PublicRowsCheck  # the table readers load slowly
+
+    report_step("comparing the hidden rows with your other projects")
+    return await PublicRowsCheck(reader, project.folder, project.artefacts, project.test_set).run(account)
+
+
+async def _compare_with_champions(reader: Reader, account: Address, report: CheckReport) -> Comparison:
+    """Compare a project with its predecessor, and with the champions of the account's other projects."""
+    project = report.project
+    artefacts, terms = project.artefacts, project.terms
     # The report may come from a `check --trust-owner`, whose trust does not extend to a command that holds a key.
-    is_unsandboxed = NOT_SANDBOXED in report.warnings and Consent.OWN.is_given(artefacts.evaluator)
-    await SiblingCheck(reader, account, artefacts, terms, objector).run(
+    is_unsandboxed = NOT_SANDBOXED in report.findings and Consent.OWN.is_given(artefacts.evaluator)
+    predecessor = await PredecessorCheck(reader, project.folder, artefacts, terms).run()
+    siblings = await SiblingCheck(reader, account, artefacts, terms).run(
         open_unsandboxed if is_unsandboxed else open_jailed
     )
-    return report
-
-
-def _build_objector(notify: Notify, *, force: bool) -> Objector:
-    return Objector(lambda text: notify(build_warning(text)), force)
+    return Comparison([*predecessor.findings, *siblings.findings], [*predecessor.queues, *siblings.queues])
 
 
 async def plan_free_entry(
-    reader: Reader, account: Address, project: LocalProject, payment: Payment, budget: RelayerBudget, *, force: bool
+    reader: Reader, account: Address, project: LocalProject, payment: Payment, budget: RelayerBudget
 ) -> FreeEntryPlan | None:
-    """Choose the relayers to pay, from what publishing leaves in the account. None if relayers play no part.
-
-    Raises Invalid if none of the network's relayers would be paid, unless that is meant or the payment has begun.
-    """
+    """Choose the relayers to pay, from what publishing leaves in the account. None if relayers play no part."""
     if project.rules is None:
         return None
     terms, cost = project.terms, await quote_project(reader, account, project.terms)
@@ -224,14 +241,17 @@ async def plan_free_entry(
     )
     reserved = cost.gas_cost + (0 if payment.is_begun else cost.needed)  # gas once more, for releasing the test set
     quotes = await fetch_quotes(reader.network, request, formats=project.spec.opt_in_formats)
-    plan = choose_relayers(request, quotes, budget, funds=cost.balance - reserved)
-    is_meant = force or (budget.max_price is not None and not plan.limit)
-    if plan.quotes and not plan.accepted and not (is_meant or payment.is_begun):
-        reasons = " ".join(f"The relayer {quote.describe()}." for quote in plan.quotes)
-        cure = f"Pass {plan.higher_limit}, or lower `entrants` (--entrants). " if plan.higher_limit else ""
-        why = f"entry would not be free, because no relayer can be paid. {reasons} {cure}{WITHOUT_RELAYERS}"
-        raise Invalid(Reason.BAD_TERMS, why.removesuffix(".")).with_own_remedy()
-    return plan
+    return choose_relayers(request, quotes, budget, funds=cost.balance - reserved)
+
+
+def check_free_entry(plan: FreeEntryPlan | None, budget: RelayerBudget) -> list[Finding]:
+    """Object if none of the network's relayers would be paid, unless the owner has set their price to 0."""
+    if plan is None or plan.accepted or not plan.quotes or (budget.max_price is not None and not plan.limit):
+        return []
+    reasons = " ".join(f"The relayer {quote.describe()}." for quote in plan.quotes)
+    cure = f"Pass {plan.higher_limit}, or lower `entrants` (--entrants). " if plan.higher_limit else ""
+    message = f"Entry would not be free, because no relayer can be paid. {reasons}"
+    return [Finding(Rule.UNPAID_RELAYERS, message, cure + WITHOUT_RELAYERS)]
 
 
 async def share_labels(
@@ -289,8 +309,8 @@ async def share_test_set(
     return ""
 
 
-async def pay_for_project(client: Client, project: LocalProject, payment: Payment) -> ProjectId:
-    """Save a private copy of the hidden test set, and publish. Call `payment.finish` once the user knows the result."""
+async def _pay_for_project(client: Client, project: LocalProject, payment: Payment) -> ProjectId:
+    """Save a private copy of the hidden test set, and publish."""
     if project.test_set:
         save_test_set_copy(project.test_set)
     if project.leaderboard_labels:

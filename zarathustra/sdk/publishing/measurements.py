@@ -13,10 +13,12 @@ from hashlib import sha256
 from typing import Any, Final
 
 from zarathustra.core.errors import ZarathustraError
+from zarathustra.core.findings import RULES, Finding
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Seed
 from zarathustra.runtime.version import VERSION
 from zarathustra.scoring.owner_code.consent import Consent
+from zarathustra.sdk.bases import prepare_pinned_base
 from zarathustra.sdk.evaluation.memorization import Recall, measure_memorization, validate_memorization
 from zarathustra.sdk.evaluation.power_analysis import Advice
 from zarathustra.sdk.evaluation.preflight import (
@@ -55,6 +57,7 @@ async def measure_project(
     `trust_owner`.
     """
     artefacts, rounds = project.artefacts, project.terms.rounds
+    await prepare_pinned_base(artefacts.architecture)
     if project.test_set:
         report_step("scoring the baseline on the hidden test set, locally")
         found = Measurements(await run_competition_preflight(artefacts, project.terms, project.test_set))
@@ -100,6 +103,7 @@ def forget_measurements(project: LocalProject) -> None:
 
 def _parse_preflight(fields: dict[str, Any]) -> Preflight:
     values: dict[str, Any] = {name: tuple(one) if isinstance(one, list) else one for name, one in fields.items()}
+    values["findings"] = tuple(Finding(RULES[one["rule"]], one["message"], one["remedy"]) for one in fields["findings"])
     values["advice"] = Advice(**fields["advice"])
     return Preflight(**values)
 

@@ -9,6 +9,7 @@ from typing import Final
 from zarathustra.chain.contract_releases import Release
 from zarathustra.chain.deposits import validate_deposits_open, validate_pool
 from zarathustra.core.errors import Invalid
+from zarathustra.core.findings import Finding, Rule, collect_findings
 from zarathustra.core.project import RewardRule
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import ZERO_ADDRESS, Micro
@@ -21,6 +22,7 @@ from zarathustra.sdk.network.config import Network
 from zarathustra.sdk.projects.definition import Artefacts, Terms
 from zarathustra.sdk.projects.recipients import fetch_recipients
 from zarathustra.sdk.projects.uploads import require_operator_uploads, require_upload_format
+from zarathustra.sdk.publishing.network_bases import validate_base
 from zarathustra.starter_kit.prize import ANY_GAIN
 from zarathustra.system.manual import link_pages
 
@@ -30,20 +32,19 @@ SEALED_MODELS: Final = (
     "submissions are encrypted: you can read a model only once it has won, and a contributor can refuse a reward below "
     "its own price"
 )
-OUTDATED_FILE: Final = (
-    "the network has a newer market than your network file lists, and the project would get an older one's rules. Save "
-    "the current file with `zarathustra network add`, or pass `force` (--force) to publish in the older market"
+OUTDATED_FILE: Final = Finding(
+    Rule.OUTDATED_NETWORK_FILE,
+    "The network has a newer market than your network file lists, and the project would get an older one's rules.",
+    "Save the current file with `zarathustra network add`.",
 )
 
 
-async def validate_network(reader: Reader, artefacts: Artefacts, terms: Terms, *, force: bool = False) -> None:
-    """Raise Invalid unless the network can host the project as its files and terms describe it.
-
-    `force` accepts an outdated network file, and a market without the cap if the terms have `allow_uncapped`.
-    """
-    if not force and await reader.market.fetch_has_newer_market():
-        raise Invalid(Reason.BAD_SETTING, OUTDATED_FILE)
-    validate_network_file(reader.network, artefacts, terms, force=force)
+async def validate_network(reader: Reader, artefacts: Artefacts, terms: Terms) -> list[Finding]:
+    """Raise Invalid unless the network can host the project. Object if it can only on worse terms."""
+    with collect_findings() as findings:
+        if await reader.market.fetch_has_newer_market():
+            findings.append(OUTDATED_FILE)
+        findings.extend(validate_network_file(reader.network, artefacts, terms))
     await reader.market.validate_newest_market()
     if is_competition(artefacts, terms):
         await require_operator_uploads(reader)
@@ -55,6 +56,7 @@ async def validate_network(reader: Reader, artefacts: Artefacts, terms: Terms, *
     market = reader.deployment.get_newest_market()
     await validate_deposits_open(reader.rpc, market)
     await validate_pool(reader.rpc, market, await reader.tokens.fetch(terms.token), terms.pool)
+    return findings
 
 
 def will_seal_models(network: Network, artefacts: Artefacts, terms: Terms) -> bool:
@@ -63,15 +65,18 @@ def will_seal_models(network: Network, artefacts: Artefacts, terms: Terms) -> bo
     return network.deployment.get_newest_release().seals_models and not has_gate
 
 
-def validate_network_file(network: Network, artefacts: Artefacts, terms: Terms, *, force: bool = False) -> None:
+def validate_network_file(network: Network, artefacts: Artefacts, terms: Terms) -> list[Finding]:
     """Run the part of `validate_network` that needs no node: the contracts, the equipment and the formats."""
-    _validate_contracts(network.deployment.get_newest_release(), artefacts, terms, force=force)
+    findings = _validate_contracts(network.deployment.get_newest_release(), artefacts, terms)
     _validate_engine(network, artefacts.spec.architecture.engine_spec, terms)
+    if model := artefacts.spec.pinned_model:
+        validate_base(network, model)
     for name in artefacts.spec.opt_in_formats:
         if name not in network.formats:
             step = f"have every operator upgrade and add it to FORMATS, and to list it under `formats`; {REFRESH}"
             why = f"this project needs {name}, which the network has not enabled"
             raise Invalid(Reason.BAD_TERMS, f"{why}. Ask its administrator to {step}")
+    return findings
 
 
 def _list_served_formats(artefacts: Artefacts, terms: Terms) -> set[str]:
@@ -82,22 +87,25 @@ def _list_served_formats(artefacts: Artefacts, terms: Terms) -> set[str]:
     return names
 
 
-def _validate_contracts(release: Release, artefacts: Artefacts, terms: Terms, *, force: bool) -> None:
-    may_lose_cap = force and terms.allow_uncapped
+def _validate_contracts(release: Release, artefacts: Artefacts, terms: Terms) -> list[Finding]:
     lacking = {
         "a hidden test set": is_competition(artefacts, terms) and not release.has_holdout,
         "invitations": terms.invited_entries > 0 and not release.has_invitations,
         "a guaranteed prize": (terms.guaranteed > 0 or artefacts.spec.has_plain_gain) and not release.has_guarantees,
         "a margin with a guaranteed prize": _lacks_margin(release, terms),
-        "the cap on rewards": _lacks_cap(release, terms) and not may_lose_cap,
+        "the cap on rewards": _lacks_cap(release, terms) and not terms.allow_uncapped,
     }
+    contracts, page = (
+        f"this network's contracts ({release.name})",
+        link_pages("docs/older-releases.md#add-the-new-market"),
+    )
+    cure = f"Ask its administrator to add the new market, as {page} describes; {REFRESH}"
     if feature := next((name for name, is_lacking in lacking.items() if is_lacking), None):
-        why = f"this network's contracts ({release.name}) do not support {feature}"
-        page = link_pages("docs/older-releases.md#add-the-new-market")
-        cure = f"Ask its administrator to add the new market, as {page} describes; {REFRESH}"
-        if _lacks_cap(release, terms) and terms.allow_uncapped:
-            cure += ". With `force` (--force), the project is published without the cap, and its pool can be drained"
-        raise Invalid(Reason.EARLIER_CONTRACTS, f"{why}. {cure}")
+        raise Invalid(Reason.EARLIER_CONTRACTS, f"{contracts} do not support {feature}. {cure}")
+    if not _lacks_cap(release, terms):
+        return []
+    message = f"The project's pool could be drained, because {contracts} do not support the cap on rewards."
+    return [Finding(Rule.DROPPED_CAP, message, f"{cure}.")]
 
 
 def _validate_engine(network: Network, engine: EngineSpec, terms: Terms) -> None:
@@ -113,8 +121,8 @@ def _validate_engine(network: Network, engine: EngineSpec, terms: Terms) -> None
 def reduce_terms(terms: Terms, release: Release) -> Terms:
     """Return the terms without the margin or the optional cap that an older market lacks.
 
-    `validate_network` refuses such terms, so this changes them only under `force`, or if an earlier release has begun
-    to pay for the project with the reduced ones.
+    `validate_network` refuses such terms, so this changes them only if the owner accepts that, or if an earlier release
+    has begun to pay for the project with the reduced ones.
     """
     if _lacks_margin(release, terms):
         terms = replace(terms, min_gain=ANY_GAIN)

@@ -3,13 +3,12 @@
 Only published data is read, so this also holds on another machine.
 """
 
-from collections.abc import AsyncIterator
 from dataclasses import dataclass, replace
 
-from zarathustra.core.findings import Finding, Rule
 from zarathustra.chain.stored import StoredProject
 from zarathustra.core.digests import terms_hash
 from zarathustra.core.errors import Retry, ZarathustraError
+from zarathustra.core.findings import Finding, Rule
 from zarathustra.core.project import ProjectParams
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import ZERO_ADDRESS, Address, BlockNumber, ProjectId
@@ -94,7 +93,7 @@ async def _compare(
         return Twin(project_id, is_identical=False) if is_same_test else None
     is_same_architecture = params.architecture_cid == wanted.architecture_cid
     if not is_same_architecture or params.evaluator_cid != wanted.evaluator_cid:
-        if not project.spec.has_own_module or project.spec.is_competition:
+        if not project.spec.has_own_model or project.spec.is_competition:
             return None
         if not is_same_architecture and not await _is_in_other_format(reader, params, project.spec):
             return None

@@ -16,6 +16,7 @@ from tests.kit.chain.hooked_rpc import HookedRpc
 from tests.kit.chain.market import ACCOUNTS, OWNER, TestMarket, Verdict
 from tests.kit.chain.releases import on_both_contracts, on_old_contracts
 from tests.kit.effects import Effects, Killed, MortalRpc, watch_folder
+from tests.kit.publishing import publish_project
 from tests.kit.scoring.holdout import TEST_SET, TRAINING_FILE
 from tests.kit.waiting import within
 from zarathustra.chain import abi
@@ -34,7 +35,6 @@ from zarathustra.sdk.competitions.entrant.registration import register
 from zarathustra.sdk.competitions.host.hosting import open_competition, release_test_set
 from zarathustra.sdk.network.client import Client
 from zarathustra.sdk.projects.gates import compute_data_digest
-from zarathustra.sdk.publishing.owner import publish_project
 from zarathustra.sdk.submissions.flow import enter
 from zarathustra.sdk.submissions.progress import fetch_progress
 from zarathustra.store.unixfs import compute_cid

@@ -11,15 +11,16 @@ from tests.kit.file_server import serve_folder
 from tests.kit.module_competitions import Classifier, build_rows, limit_part_rows
 from zarathustra import ModuleRows
 from zarathustra.authoring.module_competitions.creation import write_module_competition
-from zarathustra.authoring.module_competitions.options import ModuleOptions
+from zarathustra.authoring.module_competitions.options import ModuleOptions, parse_module_accept
 from zarathustra.chain.calls import fetch_head
 from zarathustra.core.competition import Phase
 from zarathustra.core.errors import Invalid, Retry
+from zarathustra.core.findings import Refusal, parse_accept
 from zarathustra.core.types import ZERO_ADDRESS
 from zarathustra.datasets.arrays import concatenate_rows, select_rows
 from zarathustra.drafting.options import Options
 from zarathustra.files.weights import encode_weights
-from zarathustra.sdk.publishing.flow import check_before_paying
+from zarathustra.sdk.publishing.flow import prepare_publication
 from zarathustra.sdk.publishing.folders import fit_to_network, load_project
 from zarathustra.sdk.publishing.owner import change_metadata
 from zarathustra.sdk.training.starter_kit import pull_project
@@ -56,10 +57,11 @@ async def test_later_rounds_start_from_the_winner_and_hide_no_released_row(marke
     async with prepare_contest(market, tmp_path) as prepared:
         module, reader = Classifier(0.5), prepared.reader
 
-        async def create(number, metric=None, folder=None, **own):
+        async def create(number, metric=None, folder=None, force=False, **own):
             test = concatenate_rows([build_rows(800, seed) for seed in range(1, number + 1)])
             settings = ModuleOptions(module=module, test=test, **own)
-            options = Options(deadline=4_000_000_000, metric=metric, has_module=True)
+            accepted = parse_module_accept((), force=force, after=own.get("after"))
+            options = Options(deadline=4_000_000_000, metric=metric, has_module=True, accepted=accepted)
             arguments = tmp_path / (folder or str(number)), build_rows(100, 0), settings, options
             return await write_module_competition(*arguments, reader.network, lambda _: nullcontext(reader))
 
@@ -81,11 +83,9 @@ async def test_later_rounds_start_from_the_winner_and_hide_no_released_row(marke
             assert "declared as ordered" in draft.notes["test rows"]
 
         module = Saturating()
-        refusal = pytest.raises(Invalid, match=r"pay for that progress again.*`force=True`")
-        with pytest.warns(UserWarning, match="returns other outputs"), refusal:
+        with pytest.raises(Refusal, match=r"pay for that progress again.*returns other outputs.*changed-module"):
             await create(4, after=contest.project_id)
-        with pytest.warns(UserWarning, match="returns other outputs"):
-            draft = await create(4, after=contest.project_id, force=True)
+        draft = await create(4, after=contest.project_id, force=True)
         assert "you would pay for that progress again" in draft.warnings[0]
 
         # Nobody enters the third round, so its baseline stays, and only its leaderboard's rows have become public.
@@ -106,16 +106,16 @@ async def test_hosted_rows_are_checked_pulled_and_kept_out_of_the_next_round(mar
         reader = prepared.reader
         deadline = (await fetch_head(reader.rpc)).timestamp_s + 30 * 86_400
 
-        async def create(name, data, test, **own):
+        async def create(name, data, test, accept=(), **own):
             settings = ModuleOptions(module=Classifier(), test=test, **own)
-            options = Options(deadline=deadline, metric="log-loss", has_module=True)
+            options = Options(deadline=deadline, metric="log-loss", has_module=True, accepted=parse_accept(accept))
             arguments = tmp_path / name, data, settings, options
             return await write_module_competition(*arguments, reader.network, lambda _: nullcontext(reader))
 
         await create("first", training, build_rows(500, 1), hosted_at=server.url)
         project = await fit_to_network(reader, load_project(tmp_path / "first"))
         with pytest.raises(Invalid, match="Upload all files"):
-            await check_before_paying(reader, ZERO_ADDRESS, project, [].append, force=False)
+            await prepare_publication(reader, ZERO_ADDRESS, project, [].append)
         (tmp_path / "first.training").rename(served)
         contest, _ = await publish(prepared, tmp_path / "first")
 
@@ -145,8 +145,8 @@ async def test_hosted_rows_are_checked_pulled_and_kept_out_of_the_next_round(mar
         assert "from 127.0.0.1. That server sees your IP address." in warnings[0]
         assert f"300 repeat rows of competition {contest.project_id}" in draft.warnings[0]
         next(served.glob("*.hashes")).unlink()
-        with pytest.raises(Retry, match=r"are unavailable.*`force=True`"):
+        with pytest.raises(Retry, match=r"are unavailable.*uncompared-round"):
             await create("third", build_rows(100, 3), test, after=contest.project_id)
-        draft = await create("third", build_rows(100, 3), test, after=contest.project_id, force=True)
+        draft = await create("third", build_rows(100, 3), test, after=contest.project_id, accept="uncompared-round")
         assert f"The hosted rows of competition {contest.project_id} are unavailable" in draft.warnings[0]
         assert not list(tmp_path.glob(".unfinished*"))

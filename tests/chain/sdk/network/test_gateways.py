@@ -18,6 +18,7 @@ from tests.kit.chain.anvil import mine
 from tests.kit.chain.competition import BEST, PRIZE_ARTEFACTS, PRIZE_TERMS, Contest
 from tests.kit.chain.market import ACCOUNTS, CONTRIBUTOR, OPERATOR_KEYS, OWNER, TestMarket, Verdict
 from tests.kit.gateway_sites import GatewaySite, open_sites
+from tests.kit.publishing import publish_project
 from tests.kit.scoring.holdout import TEST_SET
 from tests.kit.simnet.evaluator import evaluate
 from tests.kit.waiting import until
@@ -42,7 +43,7 @@ from zarathustra.sdk.network.client import Client, build_client, open_client, op
 from zarathustra.sdk.network.config import PROCESSOR_ENGINES, Network, NetworkFile, dump_network, parse_network_file
 from zarathustra.sdk.projects.download import fetch_files
 from zarathustra.sdk.projects.folder import CHAMPION, METADATA
-from zarathustra.sdk.publishing.owner import change_metadata, publish_project
+from zarathustra.sdk.publishing.owner import change_metadata
 from zarathustra.sdk.submissions.contributor import commit, create_ticket, show
 from zarathustra.sdk.submissions.tickets import TicketFolder
 from zarathustra.store.node import Node

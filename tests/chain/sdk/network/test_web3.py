@@ -18,6 +18,7 @@ from devnet.parts.anvil import Anvil
 from devnet.parts.ports import find_free_port
 from tests.kit.chain.live_network import run_network
 from tests.kit.chain.market import ACCOUNTS, CONTRIBUTOR, DEV_KEYS, ETHER, OWNER, deploy_market
+from tests.kit.publishing import publish_project
 from tests.kit.simnet.projects import TERMS
 from zarathustra.chain.abi import MODEL_SUBMISSION, encode_call
 from zarathustra.chain.nodes.rpc import HttpRpc
@@ -30,7 +31,6 @@ from zarathustra.sdk.api import Zarathustra
 from zarathustra.sdk.network.client import open_client
 from zarathustra.sdk.network.config import NetworkFile, save_network
 from zarathustra.sdk.network.polling import wait_for_project_open
-from zarathustra.sdk.publishing.owner import publish_project
 
 pytest_plugins = ["tests.kit.chain.anvil_fixture"]
 

@@ -113,7 +113,8 @@ async def test_publish_that_release_0_11_began_is_finished_and_pays_once(
     async with serve_store(tmp_path / "store") as url:
         engines = ("exact", "float32")
         file = NetworkFile((anvil.url,), url, market.record, engines=engines, formats=STANDARD_FORMATS, upload_url=url)
-        save_network(file, tmp_path / "network.json")
+        save_network(file, path := tmp_path / "network.json")
+        path.write_text(path.read_text().replace("deployment/6", "deployment/5"))  # the newest that 0.11.0 reads
         await run_release_0_11(
             tmp_path / "release", tmp_path / "network.json", ACCOUNTS[OWNER].reveal().hex(), *folders
         )

@@ -9,18 +9,20 @@ import torch
 
 from tests.kit.chain.accounts import TERMS, open_account
 from tests.kit.chain.market import ACCOUNTS, OWNER, Verdict
+from tests.kit.publishing import publish_project
 from tests.kit.saved_projects import write_project_without_a_goal
 from zarathustra import create_continuous
 from zarathustra.authoring.templates.folders import create_project
 from zarathustra.cli.contributor.dry_run import describe_trial
 from zarathustra.core.errors import Invalid
+from zarathustra.core.findings import parse_accept
 from zarathustra.core.formatting.amounts import ETH
 from zarathustra.core.project import RewardRule
 from zarathustra.sdk.evaluation import dry_runs, preflight
 from zarathustra.sdk.projects.folder import load_artefacts
 from zarathustra.sdk.publishing.check_report import CheckReport
 from zarathustra.sdk.publishing.folders import load_project
-from zarathustra.sdk.publishing.owner import change_metadata, publish_project
+from zarathustra.sdk.publishing.owner import change_metadata
 from zarathustra.sdk.submissions.converting import convert_model
 from zarathustra.sdk.training.starter_kit import pull_project
 from zarathustra.store.unixfs import compute_cid
@@ -68,7 +70,9 @@ async def test_saved_project_without_a_goal_is_published_pulled_and_dry_run(mark
         await convert_model(owner.reader, project_id, other)
     with print_warnings((printed := []).append):
         for entry, force in ((module, False), (other.state_dict(), False), (other, True)):
-            assert (await convert_model(owner.reader, project_id, entry, force=force))[0] == weights
+            assert (await convert_model(owner.reader, project_id, entry, accepted=parse_accept(force=force)))[
+                0
+            ] == weights
     (warning,) = printed
     assert "returns other outputs" in warning
 

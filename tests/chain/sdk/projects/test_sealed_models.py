@@ -58,8 +58,8 @@ async def test_every_reader_gets_the_plain_champion(market, reader, tmp_path):
 async def test_successor_recognizes_a_sealed_champion_as_its_baseline(market, reader, tmp_path, loss, is_champion):
     await market.win_sealed(1, MODEL)
     await market.owner_market.close_project(1)
-    warnings = await PredecessorCheck(reader, tmp_path, build_successor(1, loss), LINE_TERMS).list_warnings()
-    assert (warnings == []) == is_champion
+    comparison = await PredecessorCheck(reader, tmp_path, build_successor(1, loss), LINE_TERMS).run()
+    assert (comparison.list_findings() == []) == is_champion
 
 
 async def test_reader_says_that_it_waits_for_a_winners_key(market, reader):

@@ -1,9 +1,8 @@
 """`publish` scores the champions of its account's other projects. The verdicts on those projects are scripted."""
 
+import re
 from contextlib import asynccontextmanager
 from dataclasses import replace
-
-import pytest
 
 from tests.kit.chain.accounts import open_account, publish
 from tests.kit.chain.hooked_rpc import HookedRpc
@@ -14,14 +13,13 @@ from zarathustra.chain import market as market_reader
 from zarathustra.chain.contracts import SendingContract
 from zarathustra.chain.deployments.deploy import deploy_market
 from zarathustra.chain.governing.administration import admit_market
-from zarathustra.core.errors import Invalid, Retry
+from zarathustra.core.errors import Retry
 from zarathustra.core.reasons import Reason
 from zarathustra.sdk.competitions.host.closing import close_project
 from zarathustra.sdk.evaluation.unsandboxed import open_unsandboxed
 from zarathustra.sdk.projects.lineage import find_newest_successor
-from zarathustra.sdk.projects.listing import NEWER_MARKET
-from zarathustra.sdk.projects.objections import Objector
 from zarathustra.sdk.publishing import siblings
+from zarathustra.sdk.publishing.network_support import OUTDATED_FILE, validate_network
 from zarathustra.sdk.submissions.contributor import commit, create_ticket, reveal
 from zarathustra.store.unixfs import compute_cid
 
@@ -53,15 +51,11 @@ async def close(market, project_id):
     await close_project(open_account(market, ACCOUNTS[OWNER]), project_id)
 
 
-async def check(market, files, *, account=OWNER, force=False, open_scorer=open_unsandboxed):
-    """Return the warnings, or the refusal."""
-    client, warnings = open_account(market, ACCOUNTS[account]), []
-    objector = Objector(warnings.append, force)
-    try:
-        await siblings.SiblingCheck(client.reader, client.address, files, LINE_TERMS, objector).run(open_scorer)
-    except Invalid as error:
-        return f"{error.reason.code}: {error.message}"
-    return " ".join(warnings)
+async def check(market, files, *, account=OWNER, open_scorer=open_unsandboxed):
+    """Return the findings as one text, each after its rule."""
+    client = open_account(market, ACCOUNTS[account])
+    found = await siblings.SiblingCheck(client.reader, client.address, files, LINE_TERMS).run(open_scorer)
+    return " ".join(f"{finding.rule}: {finding}" for finding in found.list_findings())
 
 
 async def test_project_that_an_earlier_champion_would_win_is_refused(market):
@@ -72,11 +66,10 @@ async def test_project_that_an_earlier_champion_would_win_is_refused(market):
     successor, repeated, unrelated = build_successor(1, 0.5), build_artefacts(), build_successor(None, 0.5)
     warning = "You may pay twice: the champion of your project 2 is public, and anybody could win about 0.25 ETH"
 
-    assert (await check(market, successor)).startswith(f"new_champion: {warning}")
+    assert (await check(market, successor)).startswith(f"public-champion: {warning}")
     await close(market, 2)
     for files in (repeated, unrelated):
-        assert (await check(market, files)).startswith(f"new_champion: {warning}")
-    assert (await check(market, successor, force=True)).startswith(warning)
+        assert (await check(market, files)).startswith(f"public-champion: {warning}")
 
     assert await check(market, successor, account=CONTRIBUTOR) == ""
     for loss in (0.25, 0.125):
@@ -96,15 +89,16 @@ async def test_best_champion_is_named_even_if_it_is_older_and_in_another_market(
     assert "--after 1 " in await check(market, build_successor(third, 0.5))
     assert await find_newest_successor(open_account(market, ACCOUNTS[OWNER]).reader, 1) == third
     assert await check(market, build_successor(None, 0.125)) == ""
-    assert await check(outdated, build_successor(None, 0.125)) == NEWER_MARKET
+    outdated_reader = open_account(outdated, ACCOUNTS[OWNER]).reader
+    assert await validate_network(outdated_reader, build_artefacts(), LINE_TERMS) == [OUTDATED_FILE]
 
     monkeypatch.setattr(siblings, "MAX_SCORED", 1)
-    warnings = await check(market, build_successor(third, 0.5), force=True)
+    warnings = await check(market, build_successor(third, 0.5))
     assert "Could not compare the champion of your project 1: only the newest" in warnings
     assert f"--after {second} " in warnings
 
 
-async def test_queue_is_a_warning_and_a_collapsed_champion_has_its_own_advice(market):
+async def test_queue_is_reported_and_a_collapsed_champion_has_its_own_advice(market):
     await publish_with_winner(market, 0.5)
     await submit(market, 1, await market.artefacts.add(build_model(0.25)))
     await certify(market, 0.5, 0.25)
@@ -131,16 +125,16 @@ async def test_temporary_failure_needs_a_retry_and_hides_no_other_champion(marke
     await market.certify(IMPROVED)
     await close(market, 2)
 
-    with pytest.raises(Retry, match=r"Could not compare the champion of your project 2.*`force`"):
-        await check(market, build_successor(None, 0.25))
-    warnings = await check(market, build_artefacts(), force=True)
+    found = await check(market, build_successor(None, 0.25))
+    assert found.startswith("uncompared-project: Could not compare the champion of your project 2")
+    warnings = await check(market, build_artefacts())
     assert "Could not compare the champion of your project 2" in warnings
     assert "--after 1 " in warnings
     await close(market, 1)
     offline = replace(market, rpc=HookedRpc(market.rpc, before=fail))
-    with pytest.raises(Retry, match="your other projects: the node is down"):
-        await check(offline, build_artefacts())
-    assert "other projects: there is no sandbox" in await check(market, build_artefacts(), open_scorer=lack_sandbox)
+    assert re.match("uncompared-project: .*the node is down", await check(offline, build_artefacts()))
+    found = await check(market, build_artefacts(), open_scorer=lack_sandbox)
+    assert re.match("incomparable-project: .*there is no sandbox", found)
     assert await find_newest_successor(open_account(offline, ACCOUNTS[OWNER]).reader, 1) == 1
 
 
@@ -152,4 +146,4 @@ async def test_sealed_champion_is_compared_by_its_plain_model(market):
     await market.win_sealed(1, build_model(0.25))
 
     assert await check(market, build_successor(None, 0.25), open_scorer=refuse_to_score) == ""
-    assert (await check(market, build_successor(None, 0.5))).startswith("new_champion: You may pay twice")
+    assert (await check(market, build_successor(None, 0.5))).startswith("public-champion: You may pay twice")

@@ -7,11 +7,11 @@ import pytest
 
 from tests.kit.chain.accounts import open_account
 from tests.kit.chain.market import ACCOUNTS, OWNER, Verdict
+from tests.kit.publishing import publish_project
 from tools import models
 from zarathustra import create_continuous
 from zarathustra.sdk.hub_export.folder import fetch_hub_files
 from zarathustra.sdk.publishing.folders import load_project
-from zarathustra.sdk.publishing.owner import publish_project
 from zarathustra.sdk.training.starter_kit import pull_project
 
 pytest_plugins = ["tests.kit.chain.anvil_fixture"]

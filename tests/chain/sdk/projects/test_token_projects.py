@@ -10,6 +10,7 @@ from devnet.token import MIN_FEE, PLAIN, RESET_FIRST, SUPPLY, deploy_token
 from tests.kit.chain.accounts import open_account, publish
 from tests.kit.chain.anvil import mine
 from tests.kit.chain.market import ACCOUNTS, CONTRIBUTOR, DEV_KEYS, IMPROVED, OWNER, TestMarket, make_sender
+from tests.kit.publishing import publish_project
 from zarathustra.chain.tokens import TokenContract
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
@@ -17,7 +18,7 @@ from zarathustra.core.types import Address, Cid, ProjectId, SubmissionIndex, Wei
 from zarathustra.sdk.accounts.payments import prepare_payment
 from zarathustra.sdk.network.client import Client
 from zarathustra.sdk.projects.definition import Terms
-from zarathustra.sdk.publishing.owner import publish_project, top_up
+from zarathustra.sdk.publishing.owner import top_up
 from zarathustra.sdk.submissions.contributor import commit, create_ticket, reveal, withdraw
 
 pytest_plugins = ["tests.kit.chain.anvil_fixture"]

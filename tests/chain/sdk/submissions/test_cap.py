@@ -8,19 +8,20 @@ import pytest
 from tests.kit.chain.accounts import open_account, publish
 from tests.kit.chain.market import ACCOUNTS, CONTRIBUTOR, ETHER, OWNER, Verdict, deploy_release, open_market
 from tests.kit.chain.releases import on_unsealed_contracts
-from tests.kit.dry_runs import lack_sandbox
+from tests.kit.dry_runs import EXPOSED, FORCED, UNTRIED, lack_sandbox
 from tests.kit.goals import write_report
 from tests.kit.line_project import GOAL, LINE_TERMS, build_artefacts, build_model, open_with_key
+from tests.kit.publishing import publish_project
 from tests.kit.waiting import within
 from zarathustra.chain.contract_releases import SIXTH
 from zarathustra.core.errors import Invalid
+from zarathustra.core.findings import Rule
 from zarathustra.core.outcomes import Outcome
 from zarathustra.core.project import RewardRule
 from zarathustra.sdk.audits.verdicts import check_evidence, collect_evidence
 from zarathustra.sdk.evaluation import dry_runs
 from zarathustra.sdk.projects.cap_warnings import fetch_contributor_warnings, fetch_owner_warnings
 from zarathustra.sdk.projects.champion_records import fetch_champion_record
-from zarathustra.sdk.publishing.owner import publish_project
 from zarathustra.sdk.submissions.contributor import commit, create_ticket, reveal
 from zarathustra.sdk.submissions.flow import commit_model, enter, find_ticket, resume_submission
 from zarathustra.sdk.submissions.progress import fetch_progress
@@ -90,18 +91,19 @@ async def test_dry_run_predicts_a_capped_miss_and_a_capped_win_and_both_verify(m
 
 
 @pytest.mark.parametrize(
-    ("loss", "force", "outcome"),
+    ("loss", "accepts_cap", "outcome"),
     [(0.125, False, Outcome.UNREVEALED), (0.125, True, Outcome.NONE), (0.02, False, Outcome.NONE)],
 )
 @on_unsealed_contracts
 async def test_overtaken_model_stays_private_if_the_cap_halves_its_reward(
-    market, client, tmp_path, loss, force, outcome
+    market, client, tmp_path, loss, accepts_cap, outcome
 ):
     tickets = TicketFolder(tmp_path / "tickets")
     await open_project(market, measured=0.25)
     assert (await dry_runs.try_model(client.reader, 1, build_model(loss))).cap_loss == 0
     await reveal_as_owner(market, 0.5)
-    index = await commit_model(client, tickets, 1, build_model(loss), force=force)
+    accepted = FORCED | {Rule.CAPPED_REWARD} if accepts_cap else FORCED
+    index = await commit_model(client, tickets, 1, build_model(loss), score=lack_sandbox, accepted=accepted)
     await market.certify(await build_verdict(market, 1, 0.5))
 
     await within(resume_submission(client, tickets, *await find_ticket(client, tickets, 1, index)))
@@ -119,7 +121,7 @@ async def test_unchecked_overtaken_model_stays_private_only_if_the_cap_is_used_u
     await open_project(market, measured=measured)
     await reveal_as_owner(market, 0.5)
     (await fetch_champion_record(client.reader, 1)).save_dry_run(compute_cid(build_model(0.125)), Outcome.IMPROVED)
-    index = await commit_model(client, tickets, 1, build_model(0.125))
+    index = await commit_model(client, tickets, 1, build_model(0.125), accepted=EXPOSED)
     await market.certify(await build_verdict(market, 1, 0.5))
 
     await within(resume_submission(client, tickets, *await find_ticket(client, tickets, 1, index), score=lack_sandbox))
@@ -141,11 +143,13 @@ async def test_no_bond_is_paid_if_a_win_during_the_command_halves_the_reward(mar
         return replace(trial, cap_loss=0.5)
 
     with pytest.raises(Invalid, match="another model has won meanwhile"):
-        await within(enter(client, tickets, 1, model, score=score_while_the_owner_wins))
+        await within(enter(client, tickets, 1, model, score=score_while_the_owner_wins, accepted=EXPOSED))
     assert not await market.reader.fetch_indexes_of(1, client.address)
     price = trial.reward // 100  # the cap leaves less than the lowest default price
     assert (
-        await within(enter(client, tickets, 1, model, score=score_while_the_owner_wins, min_reward=price))
+        await within(
+            enter(client, tickets, 1, model, score=score_while_the_owner_wins, accepted=EXPOSED, min_reward=price)
+        )
     ).index == 3
 
 
@@ -154,7 +158,7 @@ async def test_submission_warns_of_a_noisy_test_without_running_it(market, clien
     notices = []
     await open_project(market, spread=spread, terms=replace(CAPPED, reward_rate=10**12))
     await commit_model(
-        client, TicketFolder(tmp_path / "tickets"), 1, build_model(0.5), notices.append, force=True, min_reward=0
+        client, TicketFolder(tmp_path / "tickets"), 1, build_model(0.5), notices.append, **UNTRIED, min_reward=0
     )
     assert any("The test is noisy" in notice.text for notice in notices) == is_noisy  # spread / √31 against 6 %
     assert await fetch_owner_warnings(client.reader, 1) == []

@@ -18,7 +18,9 @@ from tests.kit.chain.accounts import publish as publish_example
 from tests.kit.chain.anvil import mine_pending
 from tests.kit.chain.hooked_rpc import HookedRpc
 from tests.kit.chain.market import ACCOUNTS, CONTRIBUTOR, TestMarket
+from tests.kit.dry_runs import UNTRIED
 from tests.kit.effects import Effects, Killed, MortalRpc, MortalStore, watch_folder
+from tests.kit.publishing import publish_project
 from zarathustra.chain.contracts import MarketContract
 from zarathustra.chain.nodes.answers import Call
 from zarathustra.chain.sending.wallet import WalletSender
@@ -29,7 +31,7 @@ from zarathustra.drafting.baselines.networks import build_random_parameters
 from zarathustra.formats.sealed_model import is_sealed
 from zarathustra.sdk.accounts.payment_journal import PaymentFolder
 from zarathustra.sdk.network.client import Client
-from zarathustra.sdk.publishing.owner import publish_project, top_up
+from zarathustra.sdk.publishing.owner import top_up
 from zarathustra.sdk.submissions.flow import enter
 from zarathustra.sdk.submissions.tickets import TicketFolder
 from zarathustra.store.unixfs import compute_cid
@@ -77,7 +79,7 @@ class Place:
 
 
 async def submit(place: Place, client: Client) -> None:
-    await enter(client, TicketFolder(place.folder / "tickets"), place.project_id, MODEL, force=True)
+    await enter(client, TicketFolder(place.folder / "tickets"), place.project_id, MODEL, **UNTRIED)
 
 
 async def pay_top_up(place: Place, client: Client) -> None:

@@ -20,11 +20,11 @@ from tests.kit.drop_box import serve_drop_box
 from tests.kit.paths import ROOT
 from tests.kit.portal.live import open_live_site
 from tests.kit.portal.site import Site
+from tests.kit.publishing import publish_project
 from tests.kit.store.stores import serve_store
 from tests.kit.waiting import within
 from zarathustra.sdk.network.client import open_client
 from zarathustra.sdk.network.config import PROCESSOR_ENGINES, NetworkFile
-from zarathustra.sdk.publishing.owner import publish_project
 
 pytest_plugins = ["tests.kit.chain.anvil_fixture"]
 

@@ -9,6 +9,7 @@ from tests.kit.chain.competition import BEST, GOOD
 from tests.kit.chain.market import SALT
 from tests.kit.relayer import LABELS, RELEASE_KEY, add_release_key, release_with_real_check, run_relayer
 from zarathustra.core.errors import Invalid
+from zarathustra.core.findings import Rule
 from zarathustra.formats.metadata import set_host_grades
 from zarathustra.formats.release_key import encrypt_entry
 from zarathustra.relaying.client import RelayedAccount, RelayerClient
@@ -17,8 +18,7 @@ from zarathustra.sdk.competitions.host.closing import describe_closing, would_en
 from zarathustra.sdk.competitions.host.grades import fetch_grades
 from zarathustra.sdk.competitions.host.invitations import invite
 from zarathustra.sdk.projects.listing import list_projects
-from zarathustra.sdk.projects.objections import Objector
-from zarathustra.sdk.publishing.flow import declare_grading, require_relayed_entries
+from zarathustra.sdk.publishing.flow import check_grading, declare_grading
 from zarathustra.sdk.publishing.folders import LocalProject
 
 pytest_plugins = ["tests.kit.chain.anvil_fixture"]
@@ -123,17 +123,13 @@ async def test_self_reported_score_is_no_grade(prepared, monkeypatch):
 async def test_only_a_class_with_a_relayer_gets_the_rule(prepared):
     contest, url = add_release_key(prepared), "http://127.0.0.1:1"
 
-    def declare(terms, *urls, artefacts=contest.artefacts, force=False):
-        warnings, network = [], replace(contest.reader.network, relayers=urls)
+    def declare(terms, *urls, artefacts=contest.artefacts):
+        network = replace(contest.reader.network, relayers=urls)
         project = LocalProject(contest.folder, artefacts, terms, contest.test_set)
-        require_relayed_entries(project, network, Objector(warnings.append, force))
-        return declare_grading(project, network).spec.metadata.host_grades, len(warnings)
+        rules = [finding.rule for finding in (*project.findings, *check_grading(project, network))]
+        return declare_grading(project, network).spec.metadata.host_grades, rules
 
-    assert declare(CLASS, url) == (True, 0)
-    assert declare(INVITED, url) == declare(INVITED) == (False, 0)
-    with pytest.raises(Invalid, match="cannot grade this class"):
-        declare(CLASS)
-    assert declare(CLASS, force=True) == (False, 1)
-    with pytest.raises(Invalid, match="no release key"):
-        declare(CLASS, url, artefacts=prepared.artefacts)
-    assert declare(CLASS, url, artefacts=prepared.artefacts, force=True) == (False, 0)
+    assert declare(CLASS, url) == (True, [])
+    assert declare(INVITED, url) == declare(INVITED) == (False, [])
+    assert declare(CLASS) == (False, [Rule.UNGRADABLE_CLASS])
+    assert declare(CLASS, url, artefacts=prepared.artefacts) == (False, [Rule.NO_RELEASE_KEY])

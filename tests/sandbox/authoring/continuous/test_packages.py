@@ -105,7 +105,10 @@ def test_owner_sees_each_library_and_file_before_publishing(lenses):
     folder, draft = lenses
     project = load_project(folder)
 
-    for notes, warnings in ((draft.notes, draft.warnings), (project.describe_packages(), project.warnings)):
+    for notes, warnings in (
+        (draft.notes, draft.warnings),
+        (project.describe_packages(), list(map(str, project.findings))),
+    ):
         assert f"PyYAML {yaml.__version__} (MIT" in notes["packed libraries"]
         assert notes["your packed files"] == "optics/__init__.py, optics/glass.csv, optics/settings.yaml"
         assert PUBLIC_DATA not in warnings

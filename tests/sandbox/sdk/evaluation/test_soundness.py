@@ -11,6 +11,7 @@ from tests.kit import line_project
 from tests.kit.scoring.goal_projects import goal_evaluator, goal_request
 from tests.kit.simnet.projects import TERMS
 from zarathustra.core.errors import Invalid
+from zarathustra.core.findings import Refusal, Rule, decide
 from zarathustra.formats.measures import Measure, apply_goal
 from zarathustra.formats.score_scale import ScoreScale
 from zarathustra.formats.spec import ProjectSpec
@@ -89,10 +90,10 @@ async def test_baseline_that_meets_the_goal_is_refused_unless_that_is_meant(scor
     monkeypatch.setenv("XDG_CONFIG_HOME", str(tmp_path))
     files = replace(line_project.build_artefacts(), parameters=line_project.build_model(line_project.GOAL / 2))
     project = LocalProject(tmp_path, files, replace(line_project.LINE_TERMS, rounds=16))
-    with pytest.raises(Invalid, match=r"already meets the goal.*`force`"):
-        await check_contents(project, 12, open_scorer=lambda: nullcontext(score))
-    (overridden,) = (report := await check_contents(project, 12, force=True)).overridden
-    assert overridden in report.warnings
+    report = await check_contents(project, 12, open_scorer=lambda: nullcontext(score))
+    with pytest.raises(Refusal, match=r"already meets the goal.*goal-already-met"):
+        decide(report.findings)
+    assert decide(report.findings, {Rule.GOAL_ALREADY_MET})
 
 
 async def test_declarative_project_that_nobody_can_win_is_refused(score):

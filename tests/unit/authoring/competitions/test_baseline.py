@@ -130,7 +130,7 @@ def test_next_best_model_replaces_one_that_cannot_be_converted() -> None:
     problem = build_problem(np.abs(X).astype(np.float32), "rmse", max_bytes=2_000)
     _, validation = train_baseline(problem, is_linear=False, progress=lambda _: None)
     assert validation.baseline in ("linear model", "constant")
-    assert "(boosted trees) could not be converted" in " ".join(validation.warnings)
+    assert "(boosted trees) could not be converted" in " ".join(map(str, validation.findings))
 
 
 @pytest.mark.parametrize("metric", ["rmse", "mae", "rmsle", "mape", "cross_entropy"])

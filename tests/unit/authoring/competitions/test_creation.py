@@ -18,6 +18,7 @@ from zarathustra.authoring.competitions.next_round import FinishedRound, init_ne
 from zarathustra.authoring.templates.folders import write_competition
 from zarathustra.cli.owner.init import init
 from zarathustra.core.errors import Invalid
+from zarathustra.core.findings import Rule
 from zarathustra.core.formatting.amounts import parse_amount
 from zarathustra.drafting.baselines.network_training import (
     Training,
@@ -27,7 +28,6 @@ from zarathustra.drafting.baselines.network_training import (
     run_layers,
     to_named_tensors,
 )
-from zarathustra.drafting.findings import WeakBaseline
 from zarathustra.drafting.options import Secrets
 from zarathustra.formats.architecture import parse_architecture
 from zarathustra.formats.parameters import parse_model
@@ -197,7 +197,7 @@ def test_text_competition_holds_out_the_end_and_uses_a_bigram_baseline(tmp_path:
     public, hidden = (bytes(load(file)["text"].tolist()).decode() for file in (draft.artefacts.data, draft.test_set))
     assert text.startswith(public)
     assert text[len(public) :].endswith(hidden)
-    assert [type(warning) for warning in draft.warnings] == [WeakBaseline]
+    assert [finding.rule for finding in draft.findings] == [Rule.WEAK_BASELINE]
     architecture = parse_architecture(draft.artefacts.architecture)
     tokens = np.array([list(b"ywy".ljust(architecture.inputs[0].shape[0]))])
     graph = build_graph(architecture, parse_model(architecture, b"", draft.artefacts.parameters))

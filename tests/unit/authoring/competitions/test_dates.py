@@ -14,8 +14,8 @@ from sklearn.preprocessing import FunctionTransformer
 
 from tests.kit.table_competitions import TableCompetition, create
 from zarathustra.core.errors import Invalid
+from zarathustra.core.findings import Rule
 from zarathustra.datasets.sources import load_fitted_rows
-from zarathustra.drafting.findings import WeakBaseline
 from zarathustra.formats.preprocessing import (
     RawColumn,
     RawPreprocessing,
@@ -163,6 +163,6 @@ def test_owner_is_told_that_the_own_model_gets_local_times_in_utc(tmp_path: Path
     marks = np.resize(["train", "test"], len(rows))
     draft = create(tmp_path, rows.assign(zarathustra_split=marks), model=model, baseline="best").draft
     assert draft.notes["converted to UTC"] == "at (from Europe/London)"
-    assert any("tz_localize(None)" in one for one in draft.warnings if isinstance(one, WeakBaseline))
+    assert any("tz_localize(None)" in str(one) for one in draft.findings if one.rule is Rule.LOCAL_TIMES)
     local = rows.assign(at=rows["at"].dt.tz_localize(None))
     assert "converted to UTC" not in load_table(local, "y").notes

@@ -30,7 +30,7 @@ from zarathustra.sdk.competitions.host.roster_keys import assign_keys
 from zarathustra.sdk.competitions.host.rosters import load_roster
 from zarathustra.sdk.projects.prize_and_bond import find_prize
 from zarathustra.sdk.projects.quotes import compute_reward
-from zarathustra.sdk.publishing.checking import check_contents
+from zarathustra.sdk.publishing.checking import run_checks
 from zarathustra.sdk.publishing.folders import load_project
 
 OPTIONS = Options(deadline=4_000_000_000, target="price", baseline="linear", prize="2 ETH")
@@ -149,7 +149,7 @@ async def test_trend_that_the_baseline_misses_can_be_published(tmp_path):
 
     assert draft.warnings == []
     assert "that follows the trend" in draft.notes["margin"]
-    await check_contents(load_project(folder), 12)
+    await run_checks(load_project(folder), None)
 
 
 def test_bigram_model_with_other_biases_or_another_temperature_wins_nothing(tmp_path: Path) -> None:

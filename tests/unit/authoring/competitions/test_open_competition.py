@@ -30,7 +30,7 @@ from zarathustra.scoring.engines import build_graph
 from zarathustra.sdk.evaluation.holdout import score_test_set
 from zarathustra.sdk.evaluation.probes import build_invalid_probes, build_probes
 from zarathustra.sdk.inference.loading import load_predictor
-from zarathustra.sdk.publishing.checking import check_contents
+from zarathustra.sdk.publishing.checking import run_checks
 from zarathustra.sdk.publishing.folders import load_project
 
 OPTIONS = Options(deadline=4_000_000_000, target="price", time="sold", holdout=0.25)
@@ -149,7 +149,7 @@ async def test_manually_raised_work_limit_requires_more_attempt_blocks(folder: P
     path.write_text(json.dumps({**json.loads(path.read_text()), "max_work": 1_400_000_000}))
     local = load_project(folder)
     with pytest.raises(Invalid, match="attempt_blocks"):
-        await check_contents(local, block_seconds=12)
+        await run_checks(local, None)
 
 
 def test_next_round_adds_codes_for_new_categories_and_keeps_old_codes(draft: Draft, tmp_path: Path) -> None:

@@ -10,13 +10,13 @@ from tests.kit.media import build_reviews
 from tests.kit.prediction_files import DEADLINE, make_solution, write_data
 from zarathustra.authoring.competitions.creation import build_competition, init_competition
 from zarathustra.core.errors import Invalid
+from zarathustra.core.findings import Rule
 from zarathustra.drafting.baselines.extreme_targets import find_extreme_values
-from zarathustra.drafting.findings import WeakBaseline
 from zarathustra.drafting.options import Options
 from zarathustra.drafting.split_column import SPLIT_COLUMN
 from zarathustra.sdk.evaluation.holdout import score_test_set
-from zarathustra.sdk.projects.creation_warnings import load_creation_warnings
-from zarathustra.sdk.publishing.checking import check_contents
+from zarathustra.sdk.projects.saved_findings import load_findings
+from zarathustra.sdk.publishing.checking import run_checks
 from zarathustra.sdk.publishing.folders import load_project
 
 pytest_plugins = ["tests.kit.short_boosting"]
@@ -48,23 +48,23 @@ async def test_predictions_on_one_table_get_a_trained_baseline(metric):
     best = draft.measure.best
     assert best - scores.champion_score < 0.8 * (best - constant.score)
     assert scores.champion_score == pytest.approx(baseline.score, abs=2)
-    assert not any(isinstance(warning, WeakBaseline) for warning in draft.warnings)
+    assert not any(finding.rule is Rule.WEAK_BASELINE for finding in draft.findings)
 
 
 def test_predictions_without_a_usable_column_get_a_constant_that_cannot_be_published():
     table = pd.DataFrame({"code": [f"c{row}" for row in range(800)], "y": Y})
     draft = build_competition(table, Options(deadline=DEADLINE, holdout=0.65, target="y", is_predictions=True))
-    (warning,) = (warning for warning in draft.warnings if isinstance(warning, WeakBaseline))
+    (warning,) = (one.message for one in draft.findings if one.rule is Rule.WEAK_BASELINE)
     assert warning.startswith("No model could be trained")
 
 
-@pytest.mark.parametrize(
-    ("options", "is_weak"), [({}, True), ({"baseline": "linear"}, False), ({"is_invited": True}, False)]
-)
-def test_linear_baseline_for_many_classes_must_be_chosen_for_a_prize(options, is_weak):
-    table = pd.DataFrame({"x": X, "y": np.argsort(np.argsort(Y)) * 21 // 800})
-    draft = build_competition(table, Options(deadline=DEADLINE, holdout=0.65, target="y", has_classes=True, **options))
-    assert any(isinstance(warning, WeakBaseline) for warning in draft.warnings) == is_weak
+def test_table_of_many_classes_gets_boosted_trees_as_its_baseline(monkeypatch):
+    monkeypatch.setattr("zarathustra.kinds.table.baseline.MAX_TREES", 0)  # the fewest rounds
+    rings = np.argsort(np.argsort(abs(X + np.random.default_rng(0).normal(0, 0.3, len(X))))) * 21 // len(X)
+    options = Options(deadline=DEADLINE, holdout=0.65, target="y", has_classes=True)
+    draft = build_competition(pd.DataFrame({"x": X, "y": rings}), options)
+    assert draft.validation.baseline == "boosted trees"
+    assert not any(finding.rule is Rule.WEAK_BASELINE for finding in draft.findings)
 
 
 @pytest.mark.parametrize("is_predictions", [False, True])
@@ -96,16 +96,16 @@ async def test_weak_baseline_is_refused_until_its_file_is_replaced(tmp_path):
     init_competition(folder, build_reviews(720), Options(deadline=DEADLINE, holdout=0.7, target="label"))
     (folder / "architecture.json").write_bytes((folder / "architecture.json").read_bytes() + b"\n")
     with pytest.raises(Invalid, match=r"only a linear model.*train\.py"):
-        await check_contents(load_project(folder), 12)
+        await run_checks(load_project(folder), None)
 
     (folder / "initial.safetensors").write_bytes(b"a fine-tuned model")
-    assert load_creation_warnings(folder) == []
+    assert load_findings(folder) == []
 
 
 async def test_constant_baseline_of_a_solution_is_refused_without_a_stated_prize_too(tmp_path):
     init_competition(tmp_path / "p", write_data(tmp_path), Options(deadline=DEADLINE, solution=make_solution()))
     with pytest.raises(Invalid, match="The baseline is a constant"):
-        await check_contents(load_project(tmp_path / "p"), 12)
+        await run_checks(load_project(tmp_path / "p"), None)
 
 
 def test_finding_about_the_data_outlasts_a_new_baseline_and_new_ceilings(tmp_path):
@@ -114,5 +114,5 @@ def test_finding_about_the_data_outlasts_a_new_baseline_and_new_ceilings(tmp_pat
     architecture = json.loads((folder / "architecture.json").read_text())
     (folder / "architecture.json").write_text(json.dumps(architecture | {"max_work": 1_000}))
     (folder / "initial.safetensors").write_bytes(b"another model")
-    (warning,) = load_creation_warnings(folder)
-    assert "follows almost exactly from 'x'" in warning
+    (warning,) = load_findings(folder)
+    assert "follows almost exactly from 'x'" in warning.message

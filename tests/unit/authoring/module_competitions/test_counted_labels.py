@@ -114,7 +114,7 @@ def test_absent_class_counts_nowhere_and_muting_it_earns_nothing(tmp_path, metri
     assert draft.notes["not counted"].startswith("tram, which no hidden row has")
     assert "0, 1, 2," in _describe_counted_labels(_find_counted_labels(draft.artefacts.spec))["labels that count"]
     assert 10_000 < measure_muting(draft, 3) < draft.prize.min_gain < measure_muting(draft, 3) + 6_000
-    assert (draft.prize.guaranteed, "No part of the prize is guaranteed" in str(draft)) == (0, True)
+    assert (draft.prize.guaranteed, "dropped-guarantee" in str(draft)) == (0, True)
     assert zarathustra.check_project(tmp_path / "p").warnings == list(draft.warnings)
 
     logits, labels = read_rows(draft.artefacts.leaderboard, draft.leaderboard_labels)

@@ -14,7 +14,8 @@ from torch.utils.data import ConcatDataset, Subset, TensorDataset
 
 from tests.kit import module_competitions
 from tests.kit.module_competitions import Classifier, build_rows, create, cross_entropy
-from zarathustra import check_project, create_continuous
+from zarathustra import Refusal, check_project, create_continuous
+from zarathustra.authoring.module_competitions import secrets
 from zarathustra.cli.main import cli
 from zarathustra.core.errors import Invalid
 from zarathustra.datasets.arrays import concatenate_rows, select_rows
@@ -206,11 +207,35 @@ def test_class_is_ranked_on_few_rows(tmp_path):
     [
         ({"proven": False}, "luck can decide"),
         ({"module": Classifier(0)}, "Is it trained"),
-        ({"call": lambda model, x: model(x).sigmoid()}, "look like probabilities"),
     ],
 )
 def test_owner_is_warned_of_an_easy_prize(tmp_path, options, warning):
     assert warning in " ".join(create(tmp_path / "p", **options).warnings)
+
+
+@pytest.mark.parametrize(("metric", "width"), [("log-loss", 3), ("accuracy", 1)])
+def test_sigmoid_is_refused_if_it_changes_the_score(tmp_path, metric, width):
+    labels = with_columns(label=lambda rows: rows["label"] if width > 1 else 1 * (rows["label"] == 0))
+    options = {"call": lambda model, x: model(x)[:, :width].sigmoid(), "metric": metric, **labels}
+    with pytest.raises(Refusal, match=r"look like probabilities.*probability-outputs"):
+        create(tmp_path / "p", **options)
+    create(tmp_path / "p", accept=["probability-outputs"], **options)
+    assert "probability-outputs" in [finding.rule for finding in check_project(tmp_path / "p").findings]
+
+
+@pytest.mark.parametrize("has_text", [True, False], ids=["in a text column", "only in the tokens"])
+def test_token_behind_published_ids_stops_the_check(tmp_path, monkeypatch, has_text):
+    token, module = "ghp_" + "aB3" * 12, Classifier()
+    words = SimpleNamespace(decode_batch=lambda rows: [token if row == [1] else "plain" for row in rows])
+    monkeypatch.setattr(secrets, "load_cached_tokenizer", lambda _name: words)
+    columns = {"input_ids": lambda rows: 1 * (np.arange(len(rows["label"]))[:, None] == 500)}
+    if has_text:
+        columns["text"] = lambda rows: ["plain"] * (len(rows["label"]) - 1) + [token]
+    options = {"call": lambda model, x, input_ids: model(x + input_ids), "tokenizer": None if has_text else "lab/words"}
+    create(tmp_path / "p", module=module, **options, **with_columns(**columns))
+
+    with pytest.raises(Refusal, match="test data has a GitHub token"):
+        check_project(tmp_path / "p")
 
 
 def test_softmax_is_harmless_if_only_the_top_class_counts(tmp_path):

@@ -29,7 +29,7 @@ from zarathustra.relaying.public_split import build_public_split
 from zarathustra.sdk.competitions.leaderboard_rows import predict_rows
 from zarathustra.sdk.evaluation.holdout import score_test_set
 from zarathustra.sdk.hub_export.weights import convert_champion
-from zarathustra.sdk.projects.creation_warnings import load_creation_warnings
+from zarathustra.sdk.projects.saved_findings import load_findings
 
 RANDOM = np.random.default_rng(0)
 TOKENS = RANDOM.integers(1, 30, (1_000, 7))
@@ -126,7 +126,7 @@ async def test_job_has_its_fields_score_everywhere_and_the_starter_script_wins(t
     arguments, folder = build(), tmp_path / "project"
     draft = create(folder, **arguments)
     files, to_value = draft.artefacts, draft.measure.to_value
-    assert zarathustra.check_project(folder).warnings == load_creation_warnings(folder)
+    assert zarathustra.check_project(folder).findings == tuple(load_findings(folder))
 
     model = run_starter_script(folder, EPOCHS=15, LEARNING_RATE=0.1, CHECKS=1)
     (scores,) = await score_test_set(files, draft.test_set, [model.read_bytes()])

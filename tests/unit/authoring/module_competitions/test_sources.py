@@ -28,6 +28,7 @@ from zarathustra.authoring.module_competitions.padding import check_padding
 from zarathustra.authoring.module_competitions.pipeline import build_pipeline
 from zarathustra.authoring.module_competitions.sources import open_sources
 from zarathustra.core.errors import Invalid
+from zarathustra.core.findings import decide
 from zarathustra.datasets.arrays import read_array_set
 from zarathustra.drafting.options import Options
 from zarathustra.formats.metrics.positions import Positions
@@ -313,7 +314,7 @@ def test_random_transform_gets_a_warning_and_a_remembering_buffer_is_refused(tmp
     warnings = " ".join(create(tmp_path / "p", data=train, test=DataLoader(test)).warnings)
     assert "random transform: x changed" in warnings
     with pytest.raises(Invalid, match="changes `last` even in evaluation mode"):
-        probe(Remembering())
+        decide(probe(Remembering()))
     assert probe(Remembering(is_persistent=False)) == []
 
 
@@ -324,4 +325,4 @@ def test_failure_on_pil_images_or_without_decoder_inputs_names_that_cause():
     assert probe(nn.Embedding(256, 2), images) == []
     with pytest.raises(Invalid, match="no `decoder_input_ids`"):
         probe(Seq2Seq(), {"x": np.zeros((8, 2)), "label": np.zeros(8)})
-    assert "no `decoder_input_ids`" in probe(Seq2Seq())[0]
+    assert "no `decoder_input_ids`" in probe(Seq2Seq())[0].message

@@ -7,13 +7,13 @@ import openpyxl
 import pytest
 
 from zarathustra.core.errors import Invalid
+from zarathustra.core.findings import Rule, parse_accept
 from zarathustra.sdk.competitions.host.grading import to_file_stem
 from zarathustra.sdk.competitions.host.invitations import Issuer
 from zarathustra.sdk.competitions.host.roster_keys import NO_NAMES, ROW_NUMBERS, assign_earlier_keys, assign_keys
 from zarathustra.sdk.competitions.host.roster_records import load_record
 from zarathustra.sdk.competitions.host.roster_rows import Person, parse_roster
 from zarathustra.sdk.competitions.host.rosters import find_person, load_roster
-from zarathustra.sdk.projects.objections import Objection
 
 ZOE = Person("Zoë Lee", "007", "zoe@example.org")
 
@@ -51,7 +51,7 @@ def list_keys(keyed):
 )
 def test_export_gives_one_person_for_each_student(text, encoding, expected):
     keyed = read(text, encoding)
-    assert (keyed.people, keyed.warnings) == (expected, [])
+    assert (keyed.people, keyed.findings) == (expected, [])
 
 
 @pytest.mark.parametrize(
@@ -83,7 +83,7 @@ def test_new_class_names_one_stable_column_and_earlier_classes_keep_their_keys(t
 def test_earlier_class_still_takes_each_row_from_another_column_and_warns_of_row_numbers():
     keyed = assign_earlier_keys(parse_roster(b"Name,ID,Email\nAl,7,a@x.org\nBo,8,\nCy,,\nDi,9,none"))
     assert list_keys(keyed) == ["a@x.org", "8", "Cy", "none"]
-    assert assign_earlier_keys(parse_roster(b"ID,Name\n1,Al\n2,Bo")).warnings == [ROW_NUMBERS]
+    assert assign_earlier_keys(parse_roster(b"ID,Name\n1,Al\n2,Bo")).findings == [ROW_NUMBERS]
 
 
 @pytest.mark.parametrize(
@@ -93,8 +93,8 @@ def test_earlier_class_still_takes_each_row_from_another_column_and_warns_of_row
 def test_row_is_named_only_if_it_is_left_out_by_a_guess(labels, doubtful):
     keyed = read(f"Course 7\nLast Name,First Name,Email Address,Quiz\n{labels}\nDate,Al,a@x.org,\nDate,Al,a@x.org,")
     assert list_keys(keyed) == ["a@x.org"]
-    assert [text.split()[1] for text in keyed.warnings] == list(doubtful)
-    assert not any(isinstance(text, Objection) for text in keyed.warnings)
+    assert [one.message.split()[1] for one in keyed.findings] == list(doubtful)
+    assert all(one.rule is Rule.DOUBTFUL_ROSTER for one in keyed.findings)
 
 
 @pytest.mark.parametrize(
@@ -126,7 +126,7 @@ def test_roster_that_would_lose_or_confuse_a_student_is_refused(text, why):
 def test_totals_and_preview_accounts_get_no_link(footer):
     keyed = read(f"Username,Name\nal,Al\nsum,Bo Sum\n{footer}")
     assert list_keys(keyed) == ["al", "sum"]
-    assert keyed.warnings == []
+    assert keyed.findings == []
 
 
 @pytest.mark.parametrize(("name", "encoding"), [("Zoë", "cp1252"), ("Иван", "cp1251")])
@@ -146,7 +146,7 @@ def test_roster_that_is_not_unicode_is_rejected_with_its_line(tmp_path, name, en
     ],
 )
 def test_roster_that_may_hide_a_student_gets_a_warning(text, warning):
-    assert warning in read(text).warnings[0]
+    assert str(warning) in str(read(text).findings[0])
 
 
 def test_student_is_found_by_an_id_whose_zeros_a_spreadsheet_has_dropped():
@@ -155,7 +155,7 @@ def test_student_is_found_by_an_id_whose_zeros_a_spreadsheet_has_dropped():
 
 def test_teacher_names_the_column_that_tells_namesakes_apart():
     keyed = read("Name,ID\nAl,1\nAl,2\n", column="id")
-    assert (find_person(keyed.people, "2"), keyed.warnings) == (Person("Al", "2"), [])
+    assert (find_person(keyed.people, "2"), keyed.findings) == (Person("Al", "2"), [])
     with pytest.raises(Invalid, match="matches 2 people"):
         find_person(keyed.people, "al")
     with pytest.raises(Invalid, match="no column 'Login'"):
@@ -170,7 +170,7 @@ def test_workbook_gives_the_keys_of_its_csv_export():
     book.save(file)
     keyed = assign_keys(parse_roster(file.getvalue()))
     assert list_keys(keyed) == list_keys(read('Name,Student ID\n"Lee, Zoë",004711')) == ["4711"]
-    assert "'Section B' is left out" in keyed.warnings[0]
+    assert "'Section B' is left out" in keyed.findings[0].message
 
 
 @pytest.fixture
@@ -192,13 +192,16 @@ def test_lab_partners_addresses_are_never_taken_for_the_key(invite):
     assert list_keys(read("Name,With,Email" + rows, record=record)) == ["a@x.org", "b@x.org"]
     with pytest.raises(Invalid, match="under 'With' and 'Login'"):
         read("Name,With,Login" + rows, record=record)
-    assert "was Bo when you invited" in next(record.check_names(read("Name,With,Email" + rows, column="With").people))
+    assert (
+        "was Bo when you invited"
+        in next(record.check_names(read("Name,With,Email" + rows, column="With").people)).message
+    )
 
 
 def test_sections_keep_the_key_column_and_a_shared_name_gets_a_warning(invite):
     first, second = "Name,Student ID\nAl,71\nBo,93", "Name,Student ID\nAl,55\nCy,87"
     record = invite(first, column="Name")
-    assert "namesake" in record.check_newcomers(read(second, record=record).people)[0]
+    assert "namesake" in record.check_newcomers(read(second, record=record).people)[0].message
     assert list_keys(read(first, record=invite(second))) == ["Al", "Bo"]
 
 
@@ -208,7 +211,7 @@ def test_later_export_is_checked_against_the_one_that_was_invited(invite):
 
     def check(text):
         people = read(text, record=record).people
-        return " ".join([*record.check_names(people), *record.check_newcomers(people)])
+        return " ".join(map(str, [*record.check_names(people), *record.check_newcomers(people)]))
 
     wider = 'Student,Number,Email\n"Ng, Cy",402,c@x.org\nAl Wu,977,a@x.org'
     assert (list_keys(read(wider, record=record)), check(wider)) == (["402", "977"], "")
@@ -226,7 +229,7 @@ def test_later_export_is_checked_against_the_one_that_was_invited(invite):
 def test_reassigned_id_is_refused_under_unknown_headings(invite, headings):
     record = invite(f"Roll,{headings}\n26CS002,Priya,Shah", column="Roll")
     later = read(f"Roll,{headings}\n26CS002,Neha,Rao\n26CS003,Priya,Shah", record=record)
-    assert "was Priya when you invited, and is now Neha" in next(record.check_names(later.people))
+    assert "was Priya when you invited, and is now Neha" in next(record.check_names(later.people)).message
 
 
 @pytest.fixture
@@ -236,7 +239,9 @@ def identify(tmp_path, monkeypatch):
 
     def run(text, *, force=False, is_inviting=True, host_grades=True):
         issuer = Issuer(Mock(), 3, Mock(), True, host_grades, load_record(1, 3, b"seal"), Mock())
-        keyed = issuer.identify(parse_roster(text.encode()), None, force=force, is_inviting=is_inviting)
+        keyed = issuer.identify(
+            parse_roster(text.encode()), None, accepted=parse_accept(force=force), is_inviting=is_inviting
+        )
         if is_inviting:
             issuer.remember(keyed)
         return list_keys(keyed)
@@ -257,7 +262,7 @@ def identify(tmp_path, monkeypatch):
 def test_roster_that_loses_a_student_stops_only_new_links(identify, first, later, why, host_grades):
     if first:
         identify(first)
-    with pytest.raises(Invalid, match=f"{why}.*--force"):
+    with pytest.raises(Invalid, match=f"(?s){why}.*--accept"):
         identify(later, host_grades=host_grades)
     keys = identify(later, host_grades=host_grades, is_inviting=False)
     assert identify(later, host_grades=host_grades, force=True) == keys
@@ -296,9 +301,9 @@ def test_machine_without_the_record_warns_that_ids_are_unchecked(invite):
 
 def test_partner_without_a_row_is_reported():
     pair = "Name,Email,Partner email,Parent email\nAl,a@x.org,B@x.org,p@x.org"
-    (warning,) = read(pair).warnings
-    assert "under 'Partner email', such as 'B@x.org'" in warning
-    assert not read(f"{pair}\nBo,b@x.org,a@x.org,q@x.org").warnings
+    (warning,) = read(pair).findings
+    assert "under 'Partner email', such as 'B@x.org'" in warning.message
+    assert not read(f"{pair}\nBo,b@x.org,a@x.org,q@x.org").findings
 
 
 def test_file_name_keeps_combining_marks_but_no_path():

@@ -54,7 +54,7 @@ def test_each_project_gets_its_own_secrets_and_only_the_test_set_has_the_key(tmp
 
     metadata = tmp_path / "b" / "metadata.json"
     metadata.write_text(metadata.read_text().replace("releaseKey", "unknown"))
-    assert [NO_RELEASE_KEY in load_project(tmp_path / name).warnings for name in "ab"] == [False, True]
+    assert [NO_RELEASE_KEY in load_project(tmp_path / name).findings for name in "ab"] == [False, True]
 
 
 def test_repeated_run_keeps_the_secret_files_and_other_rows_never_get_their_key(tmp_path: Path) -> None:

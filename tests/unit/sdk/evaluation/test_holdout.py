@@ -1,7 +1,6 @@
 """Tests that `score_test_set` tells the owner why a test set or baseline cannot be used."""
 
 from dataclasses import replace
-from unittest.mock import AsyncMock
 
 import pytest
 from safetensors.numpy import load, save
@@ -9,8 +8,7 @@ from safetensors.numpy import load, save
 from tests.kit.scoring.artefacts import SQUARE, square_parameters
 from tests.kit.scoring.holdout import HIDDEN_ROWS, TEST_SET, TRAINING_FILE, holdout_evaluator
 from zarathustra.core.errors import Invalid
-from zarathustra.sdk.evaluation import holdout
-from zarathustra.sdk.evaluation.holdout import score_test_set, validate_baseline_once
+from zarathustra.sdk.evaluation.holdout import score_test_set
 from zarathustra.sdk.projects.definition import Artefacts
 
 ARTEFACTS = Artefacts(SQUARE, square_parameters(noise=0.5), holdout_evaluator(), b"{}", TRAINING_FILE)
@@ -37,15 +35,7 @@ async def test_unusable_test_set_or_baseline_is_rejected_with_the_cause(
         await score_test_set(replace(ARTEFACTS, **changes), test_set)
 
 
-async def test_baseline_is_scored_again_only_if_a_file_changed_or_it_failed(monkeypatch) -> None:
-    scoring = AsyncMock(wraps=holdout.score_as_operators)
-    monkeypatch.setattr(holdout, "score_as_operators", scoring)
-    usable = replace(ARTEFACTS, evaluator=holdout_evaluator("mse"))
-    await score_test_set(usable, TEST_SET)
-
-    await validate_baseline_once(usable, TEST_SET)
-    assert scoring.await_count == 1
-
-    for _ in range(2):
-        with pytest.raises(Invalid, match="beyond ±1000"):
-            await validate_baseline_once(replace(usable, parameters=square_parameters(noise=50)), TEST_SET)
+async def test_baseline_with_a_score_out_of_range_is_refused() -> None:
+    unusable = replace(ARTEFACTS, evaluator=holdout_evaluator("mse"), parameters=square_parameters(noise=50))
+    with pytest.raises(Invalid, match="beyond ±1000"):
+        await score_test_set(unusable, TEST_SET)

@@ -12,6 +12,7 @@ from tests.kit.prediction_files import make_solution, write_data
 from tests.kit.scoring.artefacts import SQUARE, evaluator
 from tests.kit.scoring.holdout import holdout_evaluator
 from zarathustra import create_competition
+from zarathustra.core.findings import Rule
 from zarathustra.formats import architecture, metadata, open_architecture
 from zarathustra.formats.evaluators import evaluator as evaluators
 from zarathustra.formats.evaluators import holdout
@@ -35,7 +36,7 @@ async def test_checking_a_competition_parses_each_file_once(tmp_path: Path, monk
 
     for module in (architecture, open_architecture, evaluators, holdout, preprocessing, metadata):
         monkeypatch.setattr(module, "parse_object", count_caller)
-    report = await run_checks(load_project(tmp_path / "churn"), None, force=True)  # the baseline is a constant
+    report = await run_checks(load_project(tmp_path / "churn"), None, accepted={Rule.WEAK_BASELINE})
     assert "accepted" in str(report)
     parsers = ("parse_open_architecture", "parse_evaluator", "parse_preprocessing", "parse_metadata")
     assert dict(calls) == dict.fromkeys((*parsers, "is_open_architecture", "find_holdout"), 1)

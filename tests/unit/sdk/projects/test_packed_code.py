@@ -7,12 +7,13 @@ import pytest
 
 from tests.kit.scoring.packed_projects import packed_data
 from zarathustra.core.errors import Invalid
+from zarathustra.core.findings import decide
 from zarathustra.formats.packages.contents import Library, Manifest, read_packages
 from zarathustra.sdk.projects.packed_code import (
     check_licences,
+    check_own_files,
     check_pulled_code,
     unpack,
-    validate_own_files,
     write_brief_section,
 )
 
@@ -51,14 +52,14 @@ def test_owners_files_are_unpacked_apart_from_libraries_and_edits_are_kept(tmp_p
 
 def test_secret_is_refused_only_in_the_owners_own_files():
     secret = "hf_" + "x" * 34
-    validate_own_files(pack({"pluggy/a.py": secret}))
+    assert not check_own_files(pack({"pluggy/a.py": secret}))
     with pytest.raises(Invalid, match=r"lab/a\.ini has a Hugging Face token"):
-        validate_own_files(pack({"lab/a.ini": secret.encode("utf-16")}))
+        decide(check_own_files(pack({"lab/a.ini": secret.encode("utf-16")})))
 
 
 def test_owner_is_warned_of_copyleft():
     (warning,) = check_licences(pack({"pluggy/a.py": ""}, licence="GPL-3.0-or-later"))
-    assert "pluggy under a copyleft licence" in warning
+    assert "pluggy under a copyleft licence" in warning.message
     assert check_licences(pack({})) == []
 
 

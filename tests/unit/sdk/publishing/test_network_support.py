@@ -11,6 +11,7 @@ from tests.kit.chain.deployment import DEPLOYMENT, build_record
 from tests.kit.simnet.projects import ARTEFACTS, TERMS
 from zarathustra.chain.contract_releases import FOURTH, NEWEST, SECOND, SIXTH, THIRD, Release
 from zarathustra.core.errors import Invalid
+from zarathustra.core.findings import Rule
 from zarathustra.core.project import RewardRule
 from zarathustra.core.types import Micro
 from zarathustra.sdk.network.config import Network, NetworkFile
@@ -38,7 +39,7 @@ def test_standard_formats_and_engines_need_no_listing(artefacts: Artefacts) -> N
 def test_equipment_must_be_listed(engine: str) -> None:
     terms = replace(TERMS, tolerance=Micro(10))
     with pytest.raises(Invalid, match=f"needs the engine {engine}.*administrator.*`engines`"):
-        validate_network_file(BARE, on_engine(engine), terms, force=True)
+        validate_network_file(BARE, on_engine(engine), terms)
     validate_network_file(replace(BARE, engines=(engine,)), on_engine(engine), terms)
 
 
@@ -50,7 +51,7 @@ def test_gpu_engine_needs_its_own_tolerance() -> None:
 def test_later_format_must_be_listed() -> None:
     later = replace(ARTEFACTS, evaluator=b"from zarathustra.formats.versions import EVALUATOR_99\n")
     with pytest.raises(Invalid, match=r"needs evaluator/99.*administrator.*FORMATS.*`formats`"):
-        validate_network_file(BARE, later, TERMS, force=True)
+        validate_network_file(BARE, later, TERMS)
     validate_network_file(replace(BARE, formats=("evaluator/99",)), later, TERMS)
 
 
@@ -64,9 +65,12 @@ def test_later_format_must_be_listed() -> None:
         (SIXTH, ARTEFACTS, CAPPED, "the cap"),
     ],
 )
-def test_old_contracts_are_refused_even_with_force(
-    release: Release, artefacts: Artefacts, terms: Terms, feature: str
-) -> None:
+def test_old_contracts_are_refused(release: Release, artefacts: Artefacts, terms: Terms, feature: str) -> None:
     with pytest.raises(Invalid, match=f"do not support {feature}.*administrator to add the new market"):
-        validate_network_file(with_contracts(release), artefacts, terms, force=True)
+        validate_network_file(with_contracts(release), artefacts, terms)
     validate_network_file(with_contracts(NEWEST), artefacts, terms)
+
+
+def test_cap_that_the_terms_may_lose_is_an_objection() -> None:
+    (finding,) = validate_network_file(with_contracts(SIXTH), ARTEFACTS, replace(CAPPED, allow_uncapped=True))
+    assert finding.rule is Rule.DROPPED_CAP

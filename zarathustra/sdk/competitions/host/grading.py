@@ -9,6 +9,7 @@ from pathlib import Path
 from typing import Any, Final
 
 from zarathustra.core.errors import Invalid, Retry
+from zarathustra.core.findings import Accepted
 from zarathustra.core.limits import MAX_DATA_BYTES, MAX_TEST_SET_BYTES
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import ProjectId
@@ -30,7 +31,7 @@ class GradingOptions:
     """The options of `project grades`."""
 
     key: str | None = None
-    force: bool = False
+    accepted: Accepted = frozenset()
     test_set: Path | None = None
     folder: Path | None = None
     save_entries: Path | None = None
@@ -54,7 +55,7 @@ async def grade_class(
             project_id,
             people,
             key=options.key,
-            force=options.force,
+            accepted=options.accepted,
             test_set=test_set,
             late=options.late,
             save=save,

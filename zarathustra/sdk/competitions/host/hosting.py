@@ -17,7 +17,6 @@ from zarathustra.formats.release_key import find_private_key
 from zarathustra.sdk.competitions.host.releasing import Release
 from zarathustra.sdk.competitions.leaderboard_rows import publish_labels
 from zarathustra.sdk.competitions.test_set_copies import LocalTestSetStore, compute_seal
-from zarathustra.sdk.evaluation.holdout import validate_baseline_once
 from zarathustra.sdk.network.client import Client, Reader
 from zarathustra.sdk.network.polling import wait_for_time
 from zarathustra.sdk.network.relayers import list_relayers
@@ -65,19 +64,6 @@ def validate_download_time(test_set_bytes: int, terms: Terms, block_seconds: flo
     if test_set_bytes > MAX_DATA_BYTES and needed > given:
         why = f"operators have {given:.0f} s to download the test set, which takes {needed:.0f} s at 10 Mbit/s"
         raise Invalid(Reason.BAD_TERMS, f"{why}: hide fewer rows, or use a network with longer tasks")
-
-
-async def validate_baseline_on_test_set(artefacts: Artefacts, test_set: bytes) -> None:
-    """Score the baseline on the test set, and raise Invalid if that fails. A published test set cannot be replaced."""
-    if not artefacts.spec.is_competition:
-        raise Invalid(
-            Reason.WRONG_TEST_SET,
-            "the evaluator declares no hidden test set; create the project with `holdout` (--holdout)",
-        )
-    if not test_set:
-        raise Invalid(Reason.WRONG_TEST_SET, "the evaluator declares a hidden test set, but none was given")
-    validate_release_key(artefacts, test_set)
-    await validate_baseline_once(artefacts, test_set)
 
 
 def validate_release_key(artefacts: Artefacts, test_set: bytes) -> None:

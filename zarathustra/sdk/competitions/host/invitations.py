@@ -9,6 +9,7 @@ from zarathustra.chain.holdout import require_holdout
 from zarathustra.core.competition import Phase
 from zarathustra.core.digests import Domain, invitation_digest
 from zarathustra.core.errors import Invalid, Retry
+from zarathustra.core.findings import Accepted, Level, decide
 from zarathustra.core.keccak import keccak
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Address, Digest, ProjectId
@@ -24,7 +25,6 @@ from zarathustra.sdk.network.config import Network
 from zarathustra.sdk.network.published import find_website, parse_secure_url
 from zarathustra.sdk.network.relayers import ask_relayers, list_relayers, try_relayers
 from zarathustra.sdk.projects.listing import fetch_published_metadata
-from zarathustra.sdk.projects.objections import Objection, Objector
 from zarathustra.sdk.submissions.retrying import Notice, Notify, build_warning, log_notice
 from zarathustra.signing.ecdsa import compute_address
 from zarathustra.signing.join_codes import JoinCode
@@ -60,12 +60,12 @@ async def invite(
     website: str | None = None,
     replace: str | None = None,
     key: str | None = None,
-    force: bool = False,
+    accepted: Accepted = frozenset(),
     notify: Notify = log_notice,
 ) -> list[Invitation]:
     """Return each person's current invitation, after revoking that of the person `replace`. This sends no transaction.
 
-    `key` is the heading of the roster's column that identifies students. `force` is as in `Issuer.identify`.
+    `key` is the heading of the roster's column that identifies students.
 
     Raises Invalid unless the account owns this competition by invitation, and Retry if a class's relayers are down.
     """
@@ -74,7 +74,7 @@ async def invite(
     issuer = await open_issuer(client, project_id, notify)
     if website and not issuer.is_class:
         raise Invalid(Reason.BAD_ARGUMENT, "a competition with a prize has no join links, as you would know every key")
-    keyed = issuer.identify(roster, key, force=force, is_inviting=True)
+    keyed = issuer.identify(roster, key, accepted=accepted, is_inviting=True)
     unchecked = issuer.record.check_without_record(keyed.people) if issuer.record.is_partial else []
     for text in (*unchecked, *issuer.record.check_absent(keyed.people)):
         notify(build_warning(text))
@@ -111,11 +111,10 @@ class Issuer:
     revoked: set[Address] = field(default_factory=set)
     known: dict[str, set[Address]] = field(default_factory=dict)  # the revoked codes at each relayer
 
-    def identify(self, roster: Roster, column: str | None, *, force: bool, is_inviting: bool) -> KeyedRoster:
-        """Give each person a key, and tell the host how. Raises Invalid if a link or a grade could go astray.
+    def identify(self, roster: Roster, column: str | None, *, accepted: Accepted, is_inviting: bool) -> KeyedRoster:
+        """Give each person a key, and tell the host how. Raises Refusal if a link or a grade could go astray.
 
-        With `force`, a roster that may lose or confuse students gets warnings instead. Except for a changed name, such
-        a finding stops only new links: for those that were handed out, it comes too late.
+        Except for a changed name, an objection stops only new links: for those that were handed out, it comes too late.
         """
         if self.host_grades:
             keyed = assign_keys(roster, column=column, record=self.record)
@@ -127,15 +126,11 @@ class Issuer:
         if keyed.rule:
             self.notify(Notice("roster", keyed.rule))
         issues_links = is_inviting and not self.record.has_all(keyed.people)
-        objector = Objector(lambda text: self.notify(build_warning(text)), force)
-        objections = list(self.record.check_names(keyed.people))
-        for finding in (*keyed.warnings, *self.record.check_newcomers(keyed.people)):
-            if issues_links and isinstance(finding, Objection):
-                objections.append(finding)
-            else:
-                objector.warn(finding)
-        if objections:  # all at once, because `force` accepts them all
-            objector.object_to(Reason.BAD_ARGUMENT, " ".join(objections))
+        about_links = [*keyed.findings, *self.record.check_newcomers(keyed.people)]
+        if not issues_links:
+            accepted |= {finding.rule for finding in about_links if finding.rule.level is Level.OBJECTION}
+        for finding in decide([*self.record.check_names(keyed.people), *about_links], accepted):
+            self.notify(build_warning(finding.describe()))
         return keyed
 
     def remember(self, keyed: KeyedRoster) -> None:

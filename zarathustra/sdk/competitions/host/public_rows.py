@@ -10,9 +10,9 @@ from pathlib import Path
 from typing import Final
 
 from zarathustra.core.competition import Competition
-from zarathustra.core.errors import Invalid, ZarathustraError
+from zarathustra.core.errors import Invalid, Retry, ZarathustraError
+from zarathustra.core.findings import Finding, Rule
 from zarathustra.core.limits import MAX_TEST_SET_BYTES
-from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Address, ProjectId
 from zarathustra.datasets.class_folders import SPLIT_FILE
 from zarathustra.drafting.row_identity import MIN_SHARE, measure_known_share
@@ -30,7 +30,6 @@ from zarathustra.sdk.network.client import Reader
 from zarathustra.sdk.projects.definition import Artefacts
 from zarathustra.sdk.projects.download import fetch_referenced_file, fetch_spec
 from zarathustra.sdk.projects.folder import list_split_tables, locate_test_set
-from zarathustra.sdk.projects.objections import OVERRIDE, Objector
 from zarathustra.sdk.projects.predecessor import is_open
 from zarathustra.sdk.projects.scoring import fetch_test_set
 
@@ -50,26 +49,25 @@ class PublicRowsCheck:
     def _rows(self) -> Columns:
         return decode_rows(self._spec, self._arrays, self._files)
 
-    async def run(self, owner: Address, objector: Objector) -> None:
-        """Object to hidden rows that are public. Raises Retry if an open project's files cannot be downloaded."""
+    async def run(self, owner: Address) -> list[Finding]:
+        """Object to hidden rows that are public, and to an open project whose files cannot be downloaded."""
         owned, head = await self._reader.market.fetch_projects_of(owner), await self._reader.tasks.fetch_block_number()
+        findings = []
         for project_id, stored in owned.items():
             try:
-                finding = await self._find_public_rows(project_id)
+                findings += await self._find_public_rows(project_id)
             except ZarathustraError as error:
+                # Operators keep no closed project's files for ever.
+                rule = Rule.UNCOMPARED_PROJECT if is_open(stored, head) else Rule.INCOMPARABLE_PROJECT
                 problem = f"The hidden rows could not be compared with those of your project {project_id}"
-                if is_open(stored, head) and not objector.force:  # operators keep no closed project's files for ever
-                    error.add_note(f"{problem}. {OVERRIDE}.")
-                    raise
-                objector.warn(f"{problem}: {error.message}.")
-                continue
-            if finding:
-                objector.object_to(Reason.BAD_DATA, finding)
+                message = f"{problem}: {error.explain()}."
+                findings.append(Finding(rule, message, reason=error.reason, is_temporary=isinstance(error, Retry)))
+        return findings
 
-    async def _find_public_rows(self, project_id: ProjectId) -> str:
+    async def _find_public_rows(self, project_id: ProjectId) -> list[Finding]:
         spec = await fetch_spec(self._reader, project_id)
         if spec.has_python_evaluator or (spec.preprocessing is None) != (self._spec.preprocessing is None):
-            return ""
+            return []
         fetch = self._reader.artefacts.fetch
         linked = spec.attachments if isinstance(spec.preprocessing, PredictionFiles) else {}
         files = {name: await fetch(cid, max_bytes=MAX_PARAMETERS_BYTES) for name, cid in linked.items()}
@@ -78,8 +76,8 @@ class PublicRowsCheck:
             if share := self._measure(spec, part, content, files):
                 where = f"At least {share:.0%} of the hidden rows are also in your project {project_id}'s {part}"
                 advice = self._advise(project_id, spec, competition, part)
-                return f"{where}, so entrants can look up their labels. {advice}"
-        return ""
+                return [Finding(Rule.PUBLIC_TEST_ROWS, f"{where}, so entrants can look up their labels.", advice)]
+        return []
 
     async def _iter_data_sets(
         self, project_id: ProjectId, spec: ProjectSpec, competition: Competition | None

@@ -6,24 +6,26 @@ from dataclasses import dataclass, replace
 from typing import Final
 
 from zarathustra.core.errors import Invalid
+from zarathustra.core.findings import Finding, Rule
 from zarathustra.core.reasons import Reason
 from zarathustra.formats.metadata import clean_text
 from zarathustra.formats.preprocessing import fold_text
 from zarathustra.sdk.competitions.host.roster_records import RosterRecord
 from zarathustra.sdk.competitions.host.roster_rows import Person, Roster
 from zarathustra.sdk.competitions.host.roster_tables import EMAIL, RosterTable, normalize_heading
-from zarathustra.sdk.projects.objections import Objection
 
 FULL_NAME: Final = "full name"  # stands for a column, because a name can be spread over two
 MIN_PLAIN_ID_LENGTH: Final = 5  # a shorter value under "ID" may be a seat or a place in a group
 LIST_NUMBER: Final = re.compile(r"^\d{1,3}(?:[.)]\s*|\s+)(?=[^\W\d])")  # as in "1. Ada Okafor"
-NO_NAMES: Final = (
+NO_NAMES: Final = Finding(
+    Rule.DOUBTFUL_ROSTER,
     "No column of names was found, so nothing would show if a student's key went to another. If the roster has names, "
-    "head their column 'Name'."
+    "head their column 'Name'.",
 )
-ROW_NUMBERS: Final = Objection(
+ROW_NUMBERS: Final = Finding(
+    Rule.ROW_NUMBER_IDS,
     "The IDs look like row numbers. If a student's number changes, the grade goes to somebody else. Unless you have "
-    "sent codes already, delete that column."
+    "sent codes already, delete that column.",
 )
 
 
@@ -33,7 +35,7 @@ class KeyedRoster:
 
     people: Sequence[Person]
     rule: str
-    warnings: Sequence[str]
+    findings: Sequence[Finding]
     column: str = ""
 
 
@@ -59,7 +61,7 @@ def assign_keys(roster: Roster, *, column: str | None = None, record: RosterReco
         why = f"line {missing.line} of the roster ({missing.name or 'no name'}) has no usable value under {column!r}"
         raise Invalid(Reason.BAD_ARGUMENT, f"{why}: fill it in, delete the row, or {_suggest_columns(columns)}")
     if not any(one.email or one.name != one.id for one in roster.people):
-        roster = replace(roster, warnings=[*roster.warnings, NO_NAMES])
+        roster = replace(roster, findings=[*roster.findings, NO_NAMES])
     rule = f"Students are identified by {_describe_column(column)}, so those values must not change."
     remedy = f"correct {_describe_column(column)}, or {_suggest_columns(columns)}"
     return replace(_finish(roster, people, rule, remedy=remedy), column=column)
@@ -67,16 +69,17 @@ def assign_keys(roster: Roster, *, column: str | None = None, record: RosterReco
 
 def assign_earlier_keys(roster: Roster) -> KeyedRoster:
     """Give each person the key of release 0.6.0, or else their address, ID or name. Raises Invalid(BAD_ARGUMENT)."""
-    people, warnings = [], list(roster.warnings)
+    people, findings = [], list(roster.findings)
     for one in roster.people:
         if key := roster.earlier_keys.get(one.line) or one.email or one.id or one.name:
             people.append(replace(one, key=key, name=one.name or key))
         else:
-            warnings.append(Objection(f"Line {one.line} gets no code. Add a name, an ID or an e-mail address."))
+            remedy = "Add a name, an ID or an e-mail address."
+            findings.append(Finding(Rule.SKIPPED_STUDENT, f"Line {one.line} gets no code.", remedy))
     if all(one.key == one.id for one in people) and _are_row_numbers([one.key for one in people]):
-        warnings.append(ROW_NUMBERS)
+        findings.append(ROW_NUMBERS)
     rule = _describe_earlier_keys(people)
-    return _finish(replace(roster, warnings=warnings), people, rule, remedy="give each person their own e-mail or ID")
+    return _finish(replace(roster, findings=findings), people, rule, remedy="give each person their own e-mail or ID")
 
 
 def _strip_numbering(roster: Roster) -> Roster:
@@ -186,4 +189,4 @@ def _finish(roster: Roster, people: Sequence[Person], rule: str, *, remedy: str)
         if first != person or may_be_namesake:
             count = sum(fold_text(one.key) == fold_text(person.key) for one in people)
             raise Invalid(Reason.BAD_ARGUMENT, f"{person.key!r} is listed {count} times: {remedy}")
-    return KeyedRoster(list(unique.values()), rule, roster.warnings)
+    return KeyedRoster(list(unique.values()), rule, roster.findings)

@@ -10,12 +10,12 @@ from pathlib import Path
 from typing import Final
 
 from zarathustra.core.errors import Invalid
+from zarathustra.core.findings import Finding, Rule
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import ProjectId
 from zarathustra.formats.preprocessing import fold_text
 from zarathustra.sdk.competitions.host.roster_rows import Person
 from zarathustra.sdk.competitions.host.roster_tables import EMAIL
-from zarathustra.sdk.projects.objections import Objection
 from zarathustra.system.atomic_files import PRIVATE, replace_file
 from zarathustra.system.config_folder import find_folder
 
@@ -44,7 +44,7 @@ class RosterRecord:
         """Return whether everybody's link has been issued before."""
         return all(fold_text(one.key) in self.names for one in people)
 
-    def check_newcomers(self, people: Sequence[Person]) -> list[Objection]:
+    def check_newcomers(self, people: Sequence[Person]) -> list[Finding]:
         """Return an objection for each student who would get a second link, or share one with a namesake."""
         return [*self._check_keys(people), *self._check_namesakes(people)]
 
@@ -69,7 +69,7 @@ class RosterRecord:
             f"the machine on which you first ran `invite` to {self.path.parent}."
         ]
 
-    def check_names(self, people: Sequence[Person]) -> Iterator[Objection]:
+    def check_names(self, people: Sequence[Person]) -> Iterator[Finding]:
         """Yield an objection for each key that may have passed to another student."""
         recorded, listed = set(map(identify_name, self.names.values())), {identify_name(one.name) for one in people}
         for person in people:
@@ -81,27 +81,30 @@ class RosterRecord:
             has_moved = before in listed or now in recorded
             is_renamed = EMAIL.fullmatch(person.key) and not before.isdisjoint(now)  # as after a marriage
             if has_moved or not is_renamed:
-                yield Objection(
+                yield Finding(
+                    Rule.CHANGED_NAME,
                     f"{person.key!r} was {earlier} when you invited, and is now {person.name}, who would get that link "
-                    "and grade. If these are two people, restore the earlier values."
+                    "and grade. If these are two people, restore the earlier values.",
                 )
 
-    def _check_keys(self, people: Sequence[Person]) -> Iterator[Objection]:
+    def _check_keys(self, people: Sequence[Person]) -> Iterator[Finding]:
         absent = {identify_name(one.name): one.key for one in self.list_absent(people)}
         for person in people:
             if fold_text(person.key) not in self.names and (earlier := absent.get(identify_name(person.name))):
                 change = f"{person.name} was invited as {earlier!r}, and is now listed as {person.key!r}"
-                yield Objection(f"{change}, which has another link. Restore the earlier value, as entries do not move.")
+                remedy = "Restore the earlier value, as entries do not move."
+                yield Finding(Rule.CHANGED_KEY, f"{change}, which has another link.", remedy)
 
-    def _check_namesakes(self, people: Sequence[Person]) -> Iterator[Objection]:
+    def _check_namesakes(self, people: Sequence[Person]) -> Iterator[Finding]:
         """Object if names are the keys, and the roster of what looks like another section repeats one."""
         known = [one for one in people if fold_text(one.key) in self.names]
         is_another_section = 2 * len(known) <= min(len(people), len(self.names))
         for person in known if is_another_section else ():
             if person.key == person.name and not (person.email or person.key == person.id):
-                yield Objection(
+                yield Finding(
+                    Rule.NAMESAKE,
                     f"You have invited {person.name} before. A namesake would share that link and grade, so list one "
-                    "differently, such as with a middle name."
+                    "differently, such as with a middle name.",
                 )
 
     def save(self, people: Sequence[Person], column: str) -> None:

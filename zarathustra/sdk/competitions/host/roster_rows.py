@@ -5,6 +5,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Final
 
+from zarathustra.core.findings import Finding, Rule
 from zarathustra.formats.metadata import clean_text
 from zarathustra.formats.preprocessing import fold_text
 from zarathustra.sdk.competitions.host.earlier_keys import find_earlier_keys
@@ -18,7 +19,6 @@ from zarathustra.sdk.competitions.host.roster_tables import (
     list_lines,
     normalize_heading,
 )
-from zarathustra.sdk.projects.objections import Objection
 
 CANVAS_PLACEHOLDERS: Final = ("Points Possible", "Student, Test", "Test Student")
 BLACKBOARD_PREVIEW: Final = "_previewuser"  # ends the username of a teacher's test account
@@ -48,13 +48,13 @@ class Roster:
     Attributes:
         table: The people's rows, or None for a plain list.
         earlier_keys: The keys of release 0.6.0, by line number.
-        warnings: A sentence for each part of the file that may hide a student. An `Objection` is certain to.
+        findings: The parts of the file that may hide a student.
     """
 
     people: Sequence[Person]
     table: RosterTable | None = None
     earlier_keys: Mapping[int, str] = field(default_factory=dict)
-    warnings: Sequence[str] = ()
+    findings: Sequence[Finding] = ()
 
 
 def parse_roster(raw: bytes) -> Roster:
@@ -64,8 +64,9 @@ def parse_roster(raw: bytes) -> Roster:
     lines = {line: content for line, content in list_lines(text).items() if not FENCE.fullmatch(content)}
     if table is None:
         crowded = [line for line, name in lines.items() if len(set(EMAIL.findall(name))) > 1]
-        warnings += [Objection(CROWDED_LINE.format(line=line)) for line in crowded]
-        return Roster([Person(name, line=line) for line, name in lines.items()], warnings=warnings)
+        findings = Finding.each(Rule.DOUBTFUL_ROSTER, warnings)
+        findings += [Finding(Rule.SKIPPED_STUDENT, CROWDED_LINE.format(line=line)) for line in crowded]
+        return Roster([Person(name, line=line) for line, name in lines.items()], findings=findings)
     table = replace(table, rows={line: row for line, row in table.rows.items() if line in lines})
     people, labels = _list_students(table)
     rows = {one.line: table.rows[one.line] for one in people}
@@ -73,11 +74,11 @@ def parse_roster(raw: bytes) -> Roster:
     warnings += [f"Line {line} is left out, because it seems to be a heading: {lines[line][:60]}" for line in doubtful]
     wrapped = [line for line, row in rows.items() if any(len(cell.splitlines()) > 1 for cell in row.values())]
     warnings += [f"A quoted cell in line {line} spans several lines. Check that it hides nobody." for line in wrapped]
-    warnings += _check_partners(table, people)
-    return Roster(people, replace(table, rows=rows), find_earlier_keys(text), warnings)
+    findings = [*Finding.each(Rule.DOUBTFUL_ROSTER, warnings), *_check_partners(table, people)]
+    return Roster(people, replace(table, rows=rows), find_earlier_keys(text), findings)
 
 
-def _check_partners(table: RosterTable, students: Sequence[Person]) -> Iterator[Objection]:
+def _check_partners(table: RosterTable, students: Sequence[Person]) -> Iterator[Finding]:
     """Find lab partners whose addresses have no row of their own, as on a sign-up sheet for pairs."""
     listed = {fold_text(student.email) for student in students}
     for heading in table.headings:
@@ -86,7 +87,8 @@ def _check_partners(table: RosterTable, students: Sequence[Person]) -> Iterator[
         addresses = EMAIL.findall(" ".join(table.list_values(heading)))
         if unlisted := [address for address in addresses if fold_text(address) not in listed]:
             examples = ", ".join(map(repr, unlisted[:3]))
-            yield Objection(f"People under {heading!r}, such as {examples}, get no link or grade. Give each a row.")
+            message = f"People under {heading!r}, such as {examples}, get no link or grade."
+            yield Finding(Rule.SKIPPED_STUDENT, message, "Give each a row.")
 
 
 def _list_students(table: RosterTable) -> tuple[list[Person], list[int]]:

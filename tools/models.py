@@ -48,6 +48,7 @@ MODELS: Final = {
     "HuggingFaceTB/SmolLM2-135M-Instruct": (
         "12fd25f77366fa6b3b4b768ec3050bf629380bac",
         *("config.json", "model.safetensors", "tokenizer.json", "tokenizer_config.json"),
+        *("generation_config.json", "special_tokens_map.json", "README.md"),
     ),
 }
 

@@ -1,11 +1,11 @@
-"""Measures what the text tasks of `examples/smollm2` cost their owner and an operator, with and without `reward`.
+"""Measures what the project of `examples/smollm2` costs its owner and an operator.
 
     python -m benchmarks.models.pretrained [FOLDER]
 
 Creation is the example's whole script. Its memory is the sampled peak of all its processes together. A round's CPU time
 is that of all the operator's processes, once the model is loaded. The peer is transformers' `generate` with its
-key-value cache, on the same prompts in one batch, and on the peft model in float32. It runs before and after the
-operator. Everything runs on one thread. Projects that are already in FOLDER are not created again.
+key-value cache, on the same prompts in one batch, in float32. It runs before and after the
+operator. Everything runs on one thread. A project that is already in FOLDER is not created again.
 """
 
 import asyncio
@@ -18,7 +18,7 @@ from collections.abc import Callable
 from contextlib import suppress
 from pathlib import Path
 from tempfile import TemporaryDirectory
-from typing import Final, NamedTuple
+from typing import Final
 
 import numpy as np
 import psutil
@@ -36,25 +36,9 @@ from zarathustra.sdk.projects.definition import Artefacts
 from zarathustra.sdk.projects.folder import load_artefacts
 from zarathustra.telemetry.child_processes import Stopwatch
 
-
-class Model(NamedTuple):
-    name: str
-    dtype: str
-    new_tokens: int  # as many as a right answer needs, so that the untrained model writes no more than a trained one
-
-
 EXAMPLE: Final = ROOT / "examples" / "smollm2"
-TASK: Final = EXAMPLE / "task.py"
-DISTILGPT2: Final = Model("distilbert/distilgpt2", "float16", 7)
-SMOLLM2: Final = Model("HuggingFaceTB/SmolLM2-135M-Instruct", "bfloat16", 12)
-WITH_REWARD: Final = """
-PROMPTS = 8
-
-
-def reward(completions, answer, **_):
-    return [text == right for text, right in zip(completions, answer)]
-"""
-KINDS: Final = {"exact": "", "reward": WITH_REWARD}  # additions to the example's tasks
+REPOSITORY: Final = "HuggingFaceTB/SmolLM2-135M-Instruct"
+NEW_TOKENS: Final = 12  # as in the example
 SEED: Final = Seed(bytes(32))
 TIMED_ROUNDS: Final = range(1, 5)  # round 0 loads the model
 GIB: Final = 2**30
@@ -64,35 +48,23 @@ def main(root: Path) -> None:
     os.environ.update(models.prepare_hub(), OMP_NUM_THREADS="1")
     sys.path.insert(0, str(models.PACKAGES))
     torch.set_num_threads(1)
-    for model in (DISTILGPT2, SMOLLM2):
-        for kind, addition in KINDS.items():
-            folder, task = root / f"{model.name.partition('/')[2]}-{kind}", root / f"{kind}.py"
-            task.write_text(TASK.read_text() + addition)
-            measure(folder, task, model)
+    measure(root / "dates")
 
 
-def measure(folder: Path, task: Path, model: Model) -> None:
+def measure(folder: Path) -> None:
     if not folder.exists():
-        seconds, peak = measure_creation(folder, task, model)
+        seconds, peak = measure_creation(folder)
         print(f"{folder.name}: creation takes {seconds:.0f} CPU seconds and {peak / GIB:.1f} GiB", flush=True)
-    files = load_artefacts(folder)
-    nodes, size = len(files.spec.fixed_architecture.nodes), len(files.architecture) >> 10
-    print(f"{folder.name}: {nodes:,} nodes in {size} KiB, and a base of {len(files.base) >> 20} MiB")
-    time_generate = prepare_peer(folder, task, model)
+    files, time_generate = load_artefacts(folder), prepare_peer(folder)
     before, (seconds, peak), after = time_generate(), asyncio.run(measure_round(files)), time_generate()
     peer = (before + after) / 2
     ratio = f"{seconds / peer:.2f} times generate's {peer:.2f}"
     print(f"{folder.name}: a round takes {seconds:.2f} CPU seconds, {ratio}, and {peak / GIB:.1f} GiB", flush=True)
 
 
-def measure_creation(folder: Path, task: Path, model: Model) -> tuple[float, int]:
+def measure_creation(folder: Path) -> tuple[float, int]:
     """Return the CPU seconds and the peak memory of the owner's script."""
-    options = (
-        f"--model={model.name}",
-        f"--dtype={model.dtype}",
-        f"--task={task}",
-        f"--max-new-tokens={model.new_tokens}",
-    )
+    options = [f"--model={REPOSITORY}@{models.MODELS[REPOSITORY][0]}"]
     started, peak = os.times(), 0
     script = psutil.Popen([sys.executable, EXAMPLE / "create.py", folder, *options], stdout=subprocess.DEVNULL)
     while script.poll() is None:
@@ -100,7 +72,7 @@ def measure_creation(folder: Path, task: Path, model: Model) -> tuple[float, int
             peak = max(peak, sum(process.memory_info().rss for process in [script, *script.children(recursive=True)]))
         time.sleep(0.1)
     if script.returncode:
-        sys.exit(f"cannot create the project for {model.name}")
+        sys.exit(f"cannot create the project for {REPOSITORY}")
     ended = os.times()
     return ended.children_user + ended.children_system - started.children_user - started.children_system, peak
 
@@ -115,21 +87,19 @@ async def measure_round(files: Artefacts) -> tuple[float, int]:
         return stopwatch.read() / len(TIMED_ROUNDS), read_bytes(scorer, "VmHWM")
 
 
-def prepare_peer(folder: Path, task: Path, model: Model) -> Callable[[], float]:
+def prepare_peer(folder: Path) -> Callable[[], float]:
     """Return a function that generates the same rounds in transformers, and returns the mean CPU seconds of one."""
-    import peft
     from transformers import AutoModelForCausalLM, AutoTokenizer
 
-    pretrained = AutoModelForCausalLM.from_pretrained(model.name, dtype="float32")
-    lora = peft.get_peft_model(pretrained, peft.PeftConfig.from_pretrained(folder)).eval()
-    tokenizer = AutoTokenizer.from_pretrained(model.name, padding_side="left")
-    tokenizer.pad_token = tokenizer.eos_token
-    names = runpy.run_path(str(task))
+    model = AutoModelForCausalLM.from_pretrained(REPOSITORY, revision=models.MODELS[REPOSITORY][0], dtype="float32")
+    tokenizer = AutoTokenizer.from_pretrained(folder, padding_side="left")
+    names = runpy.run_path(str(EXAMPLE / "task.py"))
 
     def generate(number: int) -> None:
         rows = names["tasks"](np.random.Generator(build_philox(get_round_key(SEED, number))), names["PROMPTS"])
-        inputs = tokenizer([row["prompt"] for row in rows], padding=True, return_tensors="pt")
-        lora.generate(**inputs, max_new_tokens=model.new_tokens, do_sample=False, pad_token_id=tokenizer.eos_token_id)
+        chats = [row["prompt"] for row in rows]
+        inputs = tokenizer.apply_chat_template(chats, add_generation_prompt=True, padding=True, return_tensors="pt")
+        model.generate(**inputs, max_new_tokens=NEW_TOKENS, do_sample=False)
 
     def time_generate() -> float:
         started = time.process_time()

@@ -1,15 +1,15 @@
-"""Generates answers with an exported champion, and measures its accuracy on new tasks. Needs no Zarathustra.
+"""Generates answers with an exported champion, and measures its reward on new tasks. Needs no Zarathustra.
 
 python examples/smollm2/answer.py champion
 """
 
 import argparse
+import json
 import runpy
 from pathlib import Path
 
 import numpy as np
 import peft
-from safetensors.torch import load_file
 from transformers import AutoModelForCausalLM, AutoTokenizer
 
 TASKS, SHOWN = 200, 3
@@ -18,23 +18,25 @@ TASKS, SHOWN = 200, 3
 def main() -> None:
     parser = argparse.ArgumentParser(description="Generate text with the champion.")
     parser.add_argument("champion", help="the folder of `project export --hugging-face`")
-    folder = parser.parse_args().champion
+    parser.add_argument("--rows", type=Path, help="a JSON file with the tasks, instead of new ones")
+    given, task = parser.parse_args(), runpy.run_path(str(Path(__file__).with_name("task.py")))
+    rows = json.loads(given.rows.read_text()) if given.rows else task["tasks"](np.random.default_rng(), TASKS)
 
-    config = peft.PeftConfig.from_pretrained(folder)
-    pretrained = AutoModelForCausalLM.from_pretrained(config.base_model_name_or_path, dtype="float32")
-    model = peft.get_peft_model(pretrained, config).eval()
-    state = load_file(f"{folder}/frozen.safetensors") | load_file(f"{folder}/trained.safetensors")
-    model.load_state_dict(state, strict=False)  # tied weights are stored once
+    config = peft.PeftConfig.from_pretrained(given.champion)
+    base = AutoModelForCausalLM.from_pretrained(
+        config.base_model_name_or_path, revision=config.revision, dtype="float32"
+    )
+    model = peft.PeftModel.from_pretrained(base, given.champion).eval()
+    tokenizer = AutoTokenizer.from_pretrained(given.champion, padding_side="left")
 
-    tokenizer = AutoTokenizer.from_pretrained(folder, padding_side="left")
-    rows = runpy.run_path(str(Path(__file__).with_name("task.py")))["tasks"](np.random.default_rng(), TASKS)
-    inputs = tokenizer([row["prompt"] for row in rows], padding=True, return_tensors="pt")
-    end = tokenizer.eos_token_id
-    tokens = model.generate(**inputs, max_new_tokens=12, do_sample=False, eos_token_id=end, pad_token_id=end)
+    chats = [row["prompt"] for row in rows]
+    inputs = tokenizer.apply_chat_template(chats, add_generation_prompt=True, padding=True, return_tensors="pt")
+    tokens = model.generate(**inputs, max_new_tokens=12, do_sample=False)
     texts = tokenizer.batch_decode(tokens[:, inputs.input_ids.shape[1] :], skip_special_tokens=True)
-    for row, text in zip(rows[:SHOWN], texts, strict=False):
-        print(row["prompt"] + text)
-    print(f"{sum(text == row['answer'] for row, text in zip(rows, texts, strict=True))} of {TASKS} answers are right")
+    for chat, text in zip(chats[:SHOWN], texts, strict=False):
+        print(f"{chat[-1]['content']} → {text}")
+    rewards = [task["compare"](text, row["answer"]) for text, row in zip(texts, rows, strict=True)]
+    print(f"the mean reward of {len(rows)} answers is {np.mean(rewards):.4f}")
 
 
 if __name__ == "__main__":

@@ -183,6 +183,8 @@ def describe_architecture(raw: bytes) -> ParametersForm:
     )
     if isinstance(found, OpenArchitecture):
         return replace(form, ops=tuple(sorted(found.ops)))
+    if model := found.language:
+        return replace(form, parameters=model.config.weights, base_model=model.base.name, max_rank=model.rank)
     return replace(
         form,
         tensors={name: spec.shape for name, spec in found.tensors.items()},

@@ -138,6 +138,8 @@ class ParametersForm:
         default_factory=dict
     )
     is_state_dict: Annotated[bool, Meta(description="Whether the tensors are those of the owner's module.")] = False
+    base_model: Annotated[str, Meta(description="The pinned base, if a model is a LoRA adapter for one.")] = ""
+    max_rank: Annotated[int, Meta(description="The highest rank of such an adapter.")] = 0
 
 
 @dataclass(frozen=True)

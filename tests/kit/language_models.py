@@ -1,8 +1,13 @@
 """A tiny language model with its tokenizer, and what transformers generates with them."""
 
+import asyncio
+
 import tokenizers
 import torch
 import transformers
+
+from zarathustra.scoring.jobs import ScoringJob
+from zarathustra.scoring.scorer import Scorer
 
 END = "<end>"
 
@@ -60,3 +65,22 @@ def generate(model, tokenizer, prompt, max_new_tokens):
     ids = tokenizer(prompt, return_tensors="pt")["input_ids"]
     tokens = model.generate(ids, max_new_tokens=max_new_tokens, do_sample=False, pad_token_id=0)
     return tokenizer.decode(tokens[0, ids.shape[1] :], skip_special_tokens=True)
+
+
+def compute_loss(model, tokenizer, prompt, completion):
+    """Return transformers' mean loss on a completion and the token that ends it."""
+    ids = tokenizer(prompt + completion + tokenizer.eos_token, return_tensors="pt")["input_ids"]
+    labels = ids.masked_fill(torch.arange(ids.shape[1]) < len(tokenizer(prompt)["input_ids"]), -100)
+    return model(ids, labels=labels).loss.item()
+
+
+def score_rounds(files, parameters=None):
+    """Return the operators' scores of 16 rounds with the seed 0, for the baseline or for other weights."""
+
+    async def score():
+        model = parameters or files.parameters
+        async with Scorer() as scorer:
+            job = ScoringJob(files.architecture, files.evaluator, model, 16, bytes(32), files.data, files.base)
+            return (await scorer.score(job)).scores
+
+    return asyncio.run(score())

@@ -4,6 +4,7 @@ import json
 import re
 from collections.abc import Mapping
 from dataclasses import replace
+from hashlib import sha256
 from pathlib import Path
 from typing import Any, Final
 
@@ -15,8 +16,10 @@ from zarathustra.core.sealing import KEY_BYTES, Recipients
 from zarathustra.core.types import Address, BlockNumber, Cid, ProjectId, SetVersion, TaskId, Wei
 from zarathustra.formats import receipt
 from zarathustra.formats.evaluators import holdout
+from zarathustra.formats.language_model import PinnedModel, encode_language_architecture
 from zarathustra.formats.nodes import Input
 from zarathustra.formats.open_architecture import Output, encode_open_architecture
+from zarathustra.formats.pinned_base import CONFIG, REQUIRED_FILES, PinnedBase
 from zarathustra.formats.report import conclude
 from zarathustra.sdk.submissions.tickets import SALT_LENGTH, Seal, Ticket, encode_ticket
 from zarathustra.store.unixfs import compute_cid
@@ -26,6 +29,7 @@ from zarathustra.wire.evaluator import EvaluateResult
 MORE: Final[Mapping[str, str]] = {
     "architecture": "See the [rules](../../spec/formats.md#fixed-architectures) and the [ops](../ops.md).",
     "architecture-2": "[Open architectures](../../spec/formats.md#open-architectures) has the rules.",
+    "architecture-6": "[Pinned language models](../../spec/formats.md#pinned-language-models) has the rules.",
     "architecture-4": "[Converted modules](../../spec/formats.md#converted-modules) has the rules.",
     "evaluator": "[Evaluators](../../spec/formats.md#evaluators) explains generators and targets.",
     "evaluator-2": "[Competitions](../../spec/formats.md#competitions) has the limits and the later versions.",
@@ -96,11 +100,21 @@ def build_examples(root: Path) -> Mapping[str, str]:
         "network": network,
         "evaluator-2": hidden,
         "architecture-4": MODULE,
+        "architecture-6": _build_language_architecture(),
     }
     seal = Seal(compute_cid(b"model"), b"\x44" * KEY_BYTES, Recipients(SetVersion(3), (b"\x55" * KEY_BYTES,)))
     sealed = replace(ticket, seal=seal).with_price(Wei(2 * 10**17))
     tickets = {"ticket": encode_ticket(ticket), "ticket-2": encode_ticket(sealed)}
     return {**files, **tickets, **{name: _dump(one) for name, one in written.items()}}
+
+
+def _build_language_architecture() -> object:
+    """Build an example for a tiny base, with made-up hashes of all files but its config."""
+    sizes = {"vocab_size": 256, "hidden_size": 64, "intermediate_size": 128, "num_attention_heads": 2}
+    config = json.dumps({"model_type": "llama", "num_hidden_layers": 2, **sizes}).encode()
+    files = dict.fromkeys((*REQUIRED_FILES, "model.safetensors"), "ab" * 32) | {CONFIG: sha256(config).hexdigest()}
+    base = PinnedBase("example/tiny-llama", "cd" * 20, "apache-2.0", files)
+    return json.loads(encode_language_architecture(PinnedModel(base, config, rank=16, max_work=10**12)))
 
 
 def _build_receipt(report: bytes) -> Mapping[str, object]:

@@ -13,7 +13,7 @@ from zarathustra.core.outcomes import Code, Outcome
 from zarathustra.core.promotion import LEVEL, MIN_LEVEL, MIN_ROUNDS
 from zarathustra.core.sealing import KEY_BYTES
 from zarathustra.core.types import MAX_OPERATORS, MAX_SCORE_MICRO
-from zarathustra.formats import architecture, metadata, module_state, open_architecture, receipt, report
+from zarathustra.formats import architecture, language_model, metadata, module_state, open_architecture, receipt, report
 from zarathustra.formats.engines import ENGINE_SPECS
 from zarathustra.formats.evaluators import augmentation, data_set, evaluator, expression, goals, holdout
 from zarathustra.formats.evaluators.numbers import MAX_BOUND
@@ -69,6 +69,7 @@ def build_schemas() -> Mapping[str, Schema]:
         "architecture": build_architecture(),
         "architecture-2": build_open_architecture(),
         "architecture-4": build_module_architecture(),
+        "architecture-6": build_language_architecture(),
         "evaluator": build_evaluator(),
         "evaluator-2": build_holdout_evaluator(),
         "metadata": build_metadata(),
@@ -137,6 +138,22 @@ def build_open_architecture() -> Schema:
         },
         required=open_architecture.REQUIRED_KEYS,
     )
+
+
+def build_language_architecture() -> Schema:
+    """Build the JSON Schema of `architecture/6`."""
+    text = {"type": "string"}
+    hashes = {"type": "object", "additionalProperties": text, "description": "the SHA-256 of each file, by name"}
+    properties = {
+        "format": {"const": language_model.ARCHITECTURE_6},
+        "engine": {"const": architecture.FLOAT32},
+        "base": _object({"repository": text, "commit": text, "license": text, "files": hashes}),
+        "config": text | {"description": "the text of the base's `config.json`"},
+        "rank": _whole(1, language_model.MAX_RANK) | {"description": "the highest rank of an adapter"},
+        "max_work": _whole(1, language_model.MAX_WORK) | {"description": "the most work to score one model"},
+    }
+    summary = "A pinned language model. Submissions are LoRA adapters."
+    return _document(language_model.ARCHITECTURE_6, summary, properties, required=tuple(properties))
 
 
 def build_module_architecture() -> Schema:

@@ -32,6 +32,7 @@ from zarathustra.files.adapters import (
 )
 from zarathustra.files.arrays import PARAMETERS, decode_arrays, encode_arrays, is_safetensors
 from zarathustra.files.checkpoints import restore_parameters
+from zarathustra.files.lora import encode_adapter
 from zarathustra.files.reading import describe_content, read_file
 from zarathustra.files.saved_folders import (
     SUBMIT_MODULE,
@@ -45,7 +46,7 @@ from zarathustra.files.saved_folders import (
     report_other_adapters,
     restore_names,
 )
-from zarathustra.files.state_dicts import COMPILED, MAX_DEPTH, OTHER_CLASS, encode_state, list_attributes
+from zarathustra.files.state_dicts import COMPILED, MAX_DEPTH, OtherClassError, encode_state, list_attributes
 from zarathustra.formats.architecture import ARCHITECTURE_4, Architecture
 from zarathustra.formats.float_types import DTYPES
 from zarathustra.formats.limits import MAX_PARAMETERS_BYTES
@@ -103,6 +104,8 @@ def encode_weights(model: Model | bytes, architecture: Architecture, base: bytes
 
     For a converted module, any fixed state and adapter settings must equal those in `base`.
     """
+    if architecture.language:
+        return encode_adapter(model, architecture.language)
     if isinstance(model, bytes):
         return fit_parameters(model, architecture, base)
     if not architecture.weights:
@@ -130,7 +133,7 @@ def _encode_path(path: Path, architecture: Architecture, base: bytes) -> bytes:
     except Invalid as error:
         if files and (problem := explain_unusable_folder(architecture, base)):
             raise Invalid(error.reason, f"{problem}. {SUBMIT_MODULE}", path=path) from error
-        if error.message.endswith(OTHER_CLASS) and find_weights_file(path) != path:
+        if isinstance(error, OtherClassError) and find_weights_file(path) != path:
             why = f"{error.message}. If you did, `save_pretrained` has renamed or left out tensors. {SUBMIT_MODULE}"
             raise Invalid(error.reason, why, **error.details) from error
         raise
@@ -198,7 +201,8 @@ def _read_path[T](path: Path, decode: Callable[[bytes, ReadPart], T]) -> T:
     try:
         return decode(content, lambda name: read_file(path.with_name(name), max_bytes=MAX_PARAMETERS_BYTES))
     except Invalid as error:
-        raise Invalid(error.reason, error.message, **{"path": path, **error.details}) from error
+        error.details = {"path": path, **error.details}
+        raise
 
 
 def _encode_module(model: Module) -> bytes:
@@ -233,6 +237,8 @@ def fit_parameters(parameters: bytes, architecture: Architecture, base: bytes = 
     Frozen tensors are left out, because operators have them. A file that lacks a tensor is returned unchanged. Raises
     Invalid(BAD_SHAPE) if the result would compute something different from the saved model.
     """
+    if architecture.language:
+        return parameters
     if architecture.weights:
         return _decode_state(architecture, base, parameters, lambda _: b"")
     found = _read_shapes(parameters)

@@ -21,6 +21,8 @@ bit-exact too, while `cpu` (the default) and `cuda` use PyTorch and need operato
 says where each weight goes in the graph. See `module_state` and `parameters`. `architecture/5` has the same keys, but
 its base stores each frozen tensor once, so that a pretrained model fits. See `base_views`.
 
+`architecture/6` has no graph, but names a pretrained decoder. See `language_model`.
+
 Shapes, costs and limits are checked with closed-form formulas in pure Python, before any tensor is allocated.
 """
 
@@ -30,6 +32,7 @@ from math import prod
 
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
+from zarathustra.formats.chat_rows import LOSS, MASK, TOKENS
 from zarathustra.formats.engines import (
     CPU,
     CUDA,
@@ -42,6 +45,7 @@ from zarathustra.formats.engines import (
     EngineSpec,
     find_engine,
 )
+from zarathustra.formats.language_model import ARCHITECTURE_6, PinnedModel, parse_pinned_model
 from zarathustra.formats.limits import MAX_ARCHITECTURE_BYTES
 from zarathustra.formats.module_state import BUFFER, BatchType, StateTensor, parse_batch_types, parse_state
 from zarathustra.formats.nodes import (
@@ -140,6 +144,7 @@ class Architecture:
     takes: tuple[BatchType, ...] = ()
     returns: tuple[BatchType, ...] = ()
     has_compact_base: bool = False  # an `architecture/5`, whose base may have views and 16-bit floats
+    language: PinnedModel | None = None  # an `architecture/6`, which has no nodes
 
     @property
     def engine_spec(self) -> EngineSpec:
@@ -168,7 +173,7 @@ class Architecture:
 
     @property
     def output_shapes(self) -> tuple[Shape, ...]:
-        shapes = {node.id: node.cost.shape for node in self.nodes}
+        shapes = {LOSS: (1,)} if self.language else {node.id: node.cost.shape for node in self.nodes}
         return tuple(shapes[name] for name in self.outputs)
 
     @property
@@ -198,6 +203,8 @@ class Architecture:
 
     def count_rows(self, input_id: str) -> int:
         """Return the size of the smallest Embedding table that an int64 input indexes. Valid values are below it."""
+        if self.language:
+            return self.language.config.vocabulary
         return min(get_integer(node.arguments, "num_embeddings") for node in self.nodes if input_id in node.sources)
 
 
@@ -208,6 +215,8 @@ def parse_architecture(raw: bytes) -> Architecture:
         raise Invalid(Reason.BAD_FORMAT, "this needs a fixed architecture, but the project has an open architecture")
     if document.get("format") in MODULE_FORMATS:
         return _parse_module(document)
+    if document.get("format") == ARCHITECTURE_6:
+        return _build_language_architecture(parse_pinned_model(document))
     if document.get("format") != FORMAT:
         raise Invalid(Reason.BAD_FORMAT, "format is not architecture/1")
     validate_keys(document, "architecture", required=REQUIRED_KEYS, optional=("base", "engine"))
@@ -222,6 +231,27 @@ def parse_architecture(raw: bytes) -> Architecture:
     has_lazy_logits = engine.has_lazy_logits and ends_in_logits
     return replace(
         build_architecture(inputs, nodes, outputs, engine=engine.name, has_lazy_logits=has_lazy_logits), frozen=frozen
+    )
+
+
+def _build_language_architecture(model: PinnedModel) -> Architecture:
+    """Return an architecture whose samples are tokens. Its evaluator declares how many of them a round has."""
+    flops = 2 * model.config.weights
+    chat = tuple(Input(name, (model.max_length,), is_integer=True) for name in (TOKENS, MASK))
+    return Architecture(
+        inputs=chat if model.max_length else (),
+        nodes=(),
+        outputs=(LOSS,) if model.max_length else (),
+        frozen=frozenset(),
+        engine=FLOAT32,
+        parameters=model.adapter_weights,
+        flops=flops,
+        activations=0,
+        live_elements=1,
+        work=flops,
+        batch_work=0,
+        has_lazy_logits=False,
+        language=model,
     )
 
 

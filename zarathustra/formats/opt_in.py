@@ -12,6 +12,7 @@ from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.reasons import Reason
 from zarathustra.formats.architecture import FLOAT32, MODULE_FORMATS, OPEN_FORMATS
 from zarathustra.formats.engines import find_engine
+from zarathustra.formats.language_model import ARCHITECTURE_6
 from zarathustra.formats.limits import MAX_ARCHITECTURE_BYTES
 from zarathustra.formats.strict_json import parse_object
 from zarathustra.formats.versions import (
@@ -55,6 +56,8 @@ def list_used_formats(architecture: bytes, evaluator: bytes = b"") -> list[str]:
             names += OPEN_FORMATS[: OPEN_FORMATS.index(document["format"]) + 1]
         if document.get("format") in MODULE_FORMATS:
             names += MODULE_FORMATS[: MODULE_FORMATS.index(document["format"]) + 1]
+        if document.get("format") == ARCHITECTURE_6:
+            names.append(ARCHITECTURE_6)
     return names
 
 

@@ -20,7 +20,10 @@ from zarathustra.core.limits import MAX_DATA_BYTES, MAX_TASK_BYTES, MAX_TEST_SET
 from zarathustra.core.reasons import Reason
 from zarathustra.formats.architecture import Architecture
 from zarathustra.formats.base_views import resolve_view
+from zarathustra.formats.chat_rows import ADAPTER
+from zarathustra.formats.decoder.adapter import AdapterRules, compute_max_adapter_bytes, parse_adapter
 from zarathustra.formats.float_types import DTYPES, upcast_to_float32
+from zarathustra.formats.language_model import PinnedModel
 from zarathustra.formats.limits import MAX_PARAMETERS_BYTES, STANDARD_MODEL_BYTES
 from zarathustra.formats.module_state import FIXED_PREFIX, StateTensor
 from zarathustra.formats.open_architecture import AnyArchitecture, OpenArchitecture
@@ -47,7 +50,15 @@ def compute_max_parameters_bytes(architecture: AnyArchitecture) -> int:
     """Return the largest size that a valid submission to this architecture can have."""
     if isinstance(architecture, OpenArchitecture):
         return architecture.max_bytes
+    if model := architecture.language:
+        return min(STANDARD_MODEL_BYTES, compute_max_adapter_bytes(model.config, model.rank))
     return compute_max_bytes(architecture.tensors, limit=compute_parameters_limit(architecture))
+
+
+def get_adapter_rules(model: PinnedModel) -> AdapterRules:
+    """Return what a project accepts. A base from a local folder has no name that an adapter could record."""
+    base = model.base
+    return AdapterRules(model.config, base.repository if base.commit else "", base.commit, model.rank)
 
 
 def compute_parameters_limit(architecture: AnyArchitecture) -> int:
@@ -119,6 +130,9 @@ def parse_trained(architecture: Architecture, raw: bytes) -> Tensors:
     Raises Invalid if the file exceeds the engine's size limit, does not match the architecture, or has values that are
     not finite or out of range.
     """
+    if architecture.language:  # `open_decoder` reads an adapter's tensors
+        parse_adapter(raw, get_adapter_rules(architecture.language))
+        return {ADAPTER: np.frombuffer(raw, np.uint8)}
     limit, max_magnitude = compute_parameters_limit(architecture), np.inf if architecture.weights else MAX_MAGNITUDE
     return parse_parameters(raw, architecture.tensors, limit=limit, max_magnitude=max_magnitude)
 

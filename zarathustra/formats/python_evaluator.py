@@ -25,6 +25,9 @@ An `evaluator/7` is an extended evaluator that returns one score per round, and 
 `evaluator/10` and `evaluator/12` have Python packages in the data file (see `packages`), and check imports as they run.
 Its `evaluate` gets `data` only if that file has other arrays too.
 
+An `evaluator/13` on an `architecture/6` also declares the most tokens in a round and in one text, which set its price.
+SAMPLES is then the number of texts in a call, and CALLS the number of passes through the model.
+
 The first character tells Python from JSON, because every JSON evaluator starts with a brace.
 """
 
@@ -56,6 +59,8 @@ from zarathustra.formats.python_imports import (
     remove_unreachable_blocks,
     validate_imports,
 )
+from zarathustra.formats.token_budget import ROUND_TOKENS, TEXT_TOKENS, Budget, validate_token_budget
+from zarathustra.formats.tokenizer_settings import read_tokenizer
 from zarathustra.formats.work import Effort, validate_budget, validate_public_rows
 
 SYNTAX = (3, 11)  # the oldest Python that operators use; newer syntax would only run on some of them
@@ -103,8 +108,13 @@ def prepare_python(architecture: AnyArchitecture, raw: bytes, raw_data: bytes, r
         get_batching(rounds)
     if evaluator.has_data:
         validate_public_rows(architecture)
-    calls, times = (1, evaluator.calls) if evaluator.calls else (MAX_CALLS, 1)
-    validate_budget(architecture, Effort(evaluator.samples, rounds, calls=calls, times=times, sent=len(raw_data)))
+    if isinstance(architecture, Architecture) and architecture.language:
+        validate_token_budget(architecture.language, read_token_budget(raw, evaluator), rounds)
+    else:
+        calls, times = (1, evaluator.calls) if evaluator.calls else (MAX_CALLS, 1)
+        validate_budget(architecture, Effort(evaluator.samples, rounds, calls=calls, times=times, sent=len(raw_data)))
+    if versions.has_tokenizer(raw):
+        read_tokenizer(read_arrays(raw_data))
     if versions.has_packages(raw):
         read_packages(raw_data)
     elif evaluator.has_data:
@@ -112,9 +122,18 @@ def prepare_python(architecture: AnyArchitecture, raw: bytes, raw_data: bytes, r
     return evaluator
 
 
+def read_token_budget(raw: bytes, declared: PythonEvaluator) -> Budget:
+    """Return the limits of a round on a pinned base. Raises Invalid(BAD_EVALUATOR) if the file declares none."""
+    constants = dict(_iter_constants(_parse(raw), (ROUND_TOKENS, TEXT_TOKENS)))
+    tokens, length = (_parse_count(name, constants.get(name), 1, 2**31) for name in (ROUND_TOKENS, TEXT_TOKENS))
+    return Budget(batch=declared.samples, passes=declared.calls or MAX_CALLS, tokens=tokens, length=length)
+
+
 def parse_project_evaluator(architecture: AnyArchitecture, raw: bytes) -> PythonEvaluator:
     """Parse and check a Python evaluator by the rules of its project's architecture. Raises Invalid."""
-    is_extended = isinstance(architecture, Architecture) and bool(architecture.weights)
+    is_extended = isinstance(architecture, Architecture) and bool(architecture.weights or architecture.language)
+    if isinstance(architecture, Architecture) and architecture.language and not versions.has_tokenizer(raw):
+        raise _invalid(f"a Python evaluator of a pinned base needs {versions.EVALUATOR_13}")
     return parse_python_evaluator(raw, architecture.engine, is_extended=is_extended)
 
 

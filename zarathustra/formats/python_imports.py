@@ -54,6 +54,9 @@ _FOR_PACKAGES: Final = (
 PACKAGE_IMPORTS: Final = GOAL_IMPORTS.union(_FOR_PACKAGES)
 # With `evaluator/12`. Its `_thread` has only locks, and its `zoneinfo` finds only the zones of a packed `tzdata`.
 WIDER_PACKAGE_IMPORTS: Final = PACKAGE_IMPORTS | {"_thread", "linecache", "zoneinfo"}
+# With `evaluator/13`, whose model takes text.
+LANGUAGE_MODULE: Final = "zarathustra.scoring.language.rounds"
+LANGUAGE_IMPORTS: Final = WIDER_PACKAGE_IMPORTS | {LANGUAGE_MODULE}
 
 _REMEDIES: Final = {
     "random": "sample from the argument `rng`, which is a NumPy Generator, or create the project with a goal",
@@ -62,13 +65,13 @@ _REMEDIES: Final = {
     "time": "remove it, because a score must not depend on the clock",
     **dict.fromkeys(
         ("datetime", "calendar"),
-        "to compute with dates, pass a goal and `packages=[]` (--packages ''). A score must not depend on the clock",
+        "to compute with dates, create the project with a goal. A score must not depend on the clock",
     ),
     **dict.fromkeys(("os", "sys", "io", "pathlib", "pickle"), "operators run this file without access to any other"),
 }
 _DEFAULT_REMEDY: Final = (
-    "use NumPy or SciPy instead, or copy the code that you need into this file. With a goal, `packages=[]` "
-    "(--packages '') publishes the pure-Python libraries that it needs, and `packages=['name']` your own modules too"
+    "use NumPy or SciPy instead, or copy the code that you need into this file. Creation with a goal publishes "
+    "installed pure-Python libraries, and with `packages=['name']` (--packages) your own modules too"
 )
 
 

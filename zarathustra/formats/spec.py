@@ -10,6 +10,7 @@ from zarathustra.core.types import Cid
 from zarathustra.formats.architecture import MODULE_FORMATS, Architecture, parse_architecture
 from zarathustra.formats.evaluators.evaluator import Evaluator, parse_evaluator  # noqa: TID251
 from zarathustra.formats.evaluators.holdout import Holdout, find_holdout  # noqa: TID251
+from zarathustra.formats.language_model import PinnedModel, find_pinned_model
 from zarathustra.formats.limits import MAX_ARCHITECTURE_BYTES
 from zarathustra.formats.measures import Measure, build_measure, describe_evaluator
 from zarathustra.formats.metadata import Metadata, parse_metadata
@@ -20,6 +21,7 @@ from zarathustra.formats.open_architecture import (
     parse_open_architecture,
 )
 from zarathustra.formats.opt_in import list_opt_ins
+from zarathustra.formats.pinned_base import PinnedBase
 from zarathustra.formats.preprocessing import PredictionFiles, Preprocessing, list_attachments, parse_preprocessing
 from zarathustra.formats.python_evaluator import PythonEvaluator, is_python, parse_project_evaluator  # noqa: TID251
 from zarathustra.formats.strict_json import parse_object
@@ -83,6 +85,20 @@ class ProjectSpec:
             return document.get("format") in MODULE_FORMATS
         return False
 
+    @cached_property
+    def pinned_model(self) -> PinnedModel | None:
+        """The pretrained decoder and the limits of a project whose entries are LoRA adapters; None for any other."""
+        return find_pinned_model(self.get_file("architecture"))
+
+    @property
+    def has_own_model(self) -> bool:
+        """Whether creation has derived the project from the owner's torch module, or from a pinned base."""
+        return self.has_own_module or self.pinned_model is not None
+
+    @property
+    def pinned_base(self) -> PinnedBase | None:
+        return self.pinned_model.base if self.pinned_model else None
+
     @property
     def has_python_evaluator(self) -> bool:
         return is_python(self.get_file("evaluator"))
@@ -113,7 +129,7 @@ class ProjectSpec:
     def linked_files(self) -> dict[str, Cid]:
         """The CIDs of the source and the training sample of an owner's module, by file name."""
         with suppress(Invalid):
-            return self.metadata.linked_files if self.has_own_module else {}
+            return self.metadata.linked_files if self.has_own_model else {}
         return {}
 
     @property

@@ -3,6 +3,8 @@
 from zarathustra.core.types import ProjectId
 from zarathustra.formats.spec import ProjectSpec
 from zarathustra.kinds.registry import get_kind
+from zarathustra.starter_kit.adapter_training import ADAPTER, build_adapter_script
+from zarathustra.starter_kit.chat_training import build_chat_script
 from zarathustra.starter_kit.module_training import build_module_script
 from zarathustra.starter_kit.scripts import MODEL, NOTEBOOK, SCRIPT, Script, build_notebook, build_script
 from zarathustra.starter_kit.training import choose_settings, list_steps
@@ -18,9 +20,10 @@ def build_training_files(project_id: ProjectId, spec: ProjectSpec) -> dict[str, 
     tries, submits = ("would it win? This is free", "pays the bond and submits it")
     if spec.is_competition:
         tries, submits = "checks the file; this is free", "enters it; brief.md has the options"
+    model = ADAPTER if spec.pinned_model else MODEL
     then = (
-        f"zarathustra submission dry-run {project_id} {MODEL}    # {tries}",
-        f"zarathustra submission submit {project_id} {MODEL}     # {submits}",
+        f"zarathustra submission dry-run {project_id} {model}    # {tries}",
+        f"zarathustra submission submit {project_id} {model}     # {submits}",
     )
     name = f"project {project_id}"
     return {SCRIPT: build_script(name, script, then), NOTEBOOK: build_notebook(name, script, then)}
@@ -40,6 +43,8 @@ def write_owner_script(architecture: bytes, evaluator: bytes, preprocessing: byt
 def _choose_script(spec: ProjectSpec, champion: str) -> Script | None:
     if spec.has_open_architecture:
         return choose_open_script(spec)
+    if spec.pinned_model:
+        return build_chat_script(spec.pinned_model.base) if spec.is_competition else build_adapter_script()
     if spec.has_own_module and spec.is_competition:
         return build_module_script(spec)
     return Script(list_steps(spec, champion), choose_settings(spec))

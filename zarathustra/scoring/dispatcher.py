@@ -6,7 +6,7 @@ evaluator.
 
 from collections.abc import Callable
 from dataclasses import dataclass
-from functools import lru_cache
+from functools import lru_cache, partial
 from typing import Protocol
 
 from zarathustra.core.errors import Invalid
@@ -18,7 +18,12 @@ from zarathustra.formats.evaluators.evaluator import Evaluator
 from zarathustra.formats.model_file import read_model
 from zarathustra.formats.open_architecture import AnyArchitecture, parse_any_architecture
 from zarathustra.formats.parameters import Tensors
-from zarathustra.formats.python_evaluator import PythonEvaluator, is_python, prepare_python  # noqa: TID251
+from zarathustra.formats.python_evaluator import (
+    PythonEvaluator,
+    is_python,  # noqa: TID251
+    prepare_python,
+    read_token_budget,
+)
 from zarathustra.formats.work import prepare_evaluator
 from zarathustra.sandbox.frames import Pipes
 from zarathustra.scoring.float32.graph import NonFiniteGraph
@@ -35,8 +40,10 @@ from zarathustra.scoring.jobs import (
     encode_run,
     read_request,
 )
+from zarathustra.scoring.language.decoders import open_decoder
 from zarathustra.scoring.owner_code.answers import Compute, GraphCompute, ModelCallHandler
 from zarathustra.scoring.owner_code.call_limits import serve_calls
+from zarathustra.scoring.owner_code.decoder_calls import DecoderCallHandler
 from zarathustra.scoring.rounds import LoadedModel
 
 MAX_CACHED_ARCHITECTURES = 8  # all of a project's models and tasks share one; parsed values are immutable
@@ -68,11 +75,10 @@ class Engine:
 
 @dataclass(frozen=True)
 class _PythonModel:
-    """A loaded model of a project that uses a Python evaluator."""
+    """A loaded model of a project that uses a Python evaluator. `open_handler` takes the number of rounds."""
 
-    architecture: Architecture
     declared: PythonEvaluator
-    compute: Compute
+    open_handler: Callable[[int], ModelCallHandler | DecoderCallHandler]
 
 
 class Dispatcher:
@@ -83,7 +89,7 @@ class Dispatcher:
         self._parse = lru_cache(MAX_CACHED_ARCHITECTURES)(self._parse_architecture)
         self._loaded: LoadedModel | _PythonModel | None = None
         self._skips_failed_rounds = False
-        self._asked: ModelCallHandler | None = None
+        self._asked: ModelCallHandler | DecoderCallHandler | None = None
 
     def answer(self, read: Callable[[int], bytes]) -> bytes:
         """Read and handle the next request. If scoring fails, the response carries the reason code."""
@@ -153,19 +159,24 @@ class Dispatcher:
     def _load_for_python_evaluator(self, job: ScoringJob) -> _PythonModel:
         architecture = self._parse(job.architecture)
         declared = prepare_python(architecture, job.evaluator, job.data, job.rounds)
+        if isinstance(architecture, Architecture) and (model := architecture.language):
+            budget = read_token_budget(job.evaluator, declared)
+            decoder = open_decoder(model, job.parameters, max_length=budget.length)
+            return _PythonModel(declared, partial(DecoderCallHandler, decoder, model.config.vocabulary, budget))
         graph, tensors = read_model(architecture, job.parameters, job.base)
         if declared.handles_non_finite:  # its format always has the float32 engine
-            return _PythonModel(graph, declared, GraphCompute(NonFiniteGraph(graph, tensors)))
-        return _PythonModel(graph, declared, self._engine.load(graph, tensors, job.seed))
+            compute: Compute = GraphCompute(NonFiniteGraph(graph, tensors))
+        else:
+            compute = self._engine.load(graph, tensors, job.seed)
+        samples = declared.max_samples_per_round
+        return _PythonModel(declared, lambda rounds: ModelCallHandler(graph, compute, samples=rounds * samples))
 
     def _set_model_call_budget(self, model: _PythonModel, rounds: int) -> bytes:
         """Set how many samples the owner's Python evaluator may pass to the model in `rounds` rounds.
 
         Returns the response that tells the parent process to run that evaluator.
         """
-        self._asked = ModelCallHandler(
-            model.architecture, model.compute, samples=rounds * model.declared.max_samples_per_round
-        )
+        self._asked = model.open_handler(rounds)
         return encode_evaluator_settings(model.declared)
 
     def _unload(self) -> None:

@@ -1,6 +1,7 @@
 """Manages sandboxed scoring workers: starts them, sends jobs, enforces timeouts, and restarts dead ones."""
 
 import asyncio
+import json
 import signal
 import sys
 import time
@@ -17,9 +18,12 @@ from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.promotion import ModelRun
 from zarathustra.core.reasons import Reason
 from zarathustra.formats.engines import ENGINE_SPECS, EXACT, EngineSpec, find_engine
+from zarathustra.formats.language_model import MAX_WORK, find_pinned_model
 from zarathustra.formats.python_evaluator import PythonEvaluator
-from zarathustra.formats.versions import PACKAGE_FORMATS, find_package_format
+from zarathustra.formats.time_limits import compute_time_factor
+from zarathustra.formats.versions import PACKAGE_FORMATS, find_package_format, has_tokenizer
 from zarathustra.sandbox.process import Child, SandboxedProcess, start_sandboxed
+from zarathustra.scoring.bases import BaseFolder, get_base_folder
 from zarathustra.scoring.jobs import (
     MAX_ENGINE_ANSWER_BYTES,
     EngineRequest,
@@ -39,7 +43,7 @@ from zarathustra.scoring.jobs import (
 )
 from zarathustra.scoring.owner_code.conversation import ENDED, PipedModel
 from zarathustra.scoring.owner_code.runner import ENVIRONMENT, OwnerCode, create_runner
-from zarathustra.scoring.worker_environment import CUDA_PINS, LARGE_MODELS, PINS, PLAIN
+from zarathustra.scoring.worker_environment import BASES, CUDA_PINS, LARGE_MODELS, PINS, PLAIN
 
 T = TypeVar("T")
 
@@ -48,7 +52,6 @@ WORKER: Program = ("zarathustra.scoring.worker", PLAIN)
 PINNED_WORKER: Program = ("zarathustra.legacy.torch_engine.worker", PINS)  # for projects whose engine is not exact
 CUDA_WORKER: Program = ("zarathustra.legacy.torch_engine.cuda_worker", CUDA_PINS)  # the same, on a GPU too
 DEFAULT_SCORE_SECONDS = 900.0  # three times what the work budget takes on a core of 14 GFLOP/s
-LARGE_TIMES = 4  # ratio of the work budgets of `exact-large` and `exact`
 HANG_UP_SECONDS = 0.5  # for a worker to notice that an interrupted round's process has been killed
 MAX_KNOWN_ARCHITECTURES = 64  # size of the cache that maps architectures to engines
 FALLBACK_ENGINE = ENGINE_SPECS[EXACT]  # for an invalid architecture: its worker reports the error
@@ -102,6 +105,15 @@ class Worker:
             self.starts += 1
         return self._running
 
+    async def set_environment(self, variables: Mapping[str, str]) -> None:
+        """Add variables to the process's environment. If they are new, it is restarted on its next use."""
+        module, environment = self._program
+        if not variables.items() <= environment.items():
+            self._program = module, {**environment, **variables}
+            if self._running is not None:
+                self.starts -= 1  # an alert watches restarts, and this one is intended
+            await self.stop()
+
     async def stop(self) -> None:
         running, self._running, self.loaded = self._running, None, None
         if running is not None:
@@ -138,7 +150,12 @@ class Scorer:
         takes_large: bool = True,
         code_environment: Mapping[str, str] = ENVIRONMENT,
         code_interpreter: str = sys.executable,
+        bases: BaseFolder | None = None,
+        max_work: int = MAX_WORK,
     ) -> None:
+        self._bases = bases or get_base_folder()
+        self._mapped: dict[str, int] = {}  # the folders of the bases in the worker, with the time of their preparation
+        self._max_work = max_work  # of one model on a pinned base
         self._score_seconds = score_seconds
         self._takes_large = takes_large
         self._worker = Worker((program[0], {**program[1], **LARGE_MODELS}) if takes_large else program)
@@ -275,8 +292,9 @@ class Scorer:
             if spent is not None:
                 raise NotDivisible
             await self._unload()  # the two workers share one core's memory
+        await self._map_base(job.architecture)
         self.engine = await self._start(engine)  # not counted against the time limit
-        seconds = self._score_seconds * (LARGE_TIMES if engine.is_large else 1)
+        seconds = self._score_seconds * compute_time_factor(job.architecture)
         if spent is not None and spent >= seconds:  # checked here: a timer would kill the worker
             raise Retry(Reason.TIMEOUT, "score model", seconds=seconds)
         try:
@@ -296,6 +314,16 @@ class Scorer:
             if not worker.is_usable:
                 await worker.stop()
                 await self._stop_evaluator_runners()
+
+    async def _map_base(self, architecture: bytes) -> None:
+        """Give the worker any base that an architecture pins. It has no files, so it starts again. Raises Retry."""
+        if (model := find_pinned_model(architecture)) is None:
+            return
+        if model.max_work > self._max_work:
+            raise Retry(Reason.TOO_LARGE, "this project needs more work than this operator allows", work=model.max_work)
+        folder = await asyncio.to_thread(self._bases.open, model.base)
+        self._mapped[str(folder)] = (await asyncio.to_thread(folder.stat)).st_mtime_ns  # a repair replaces the folder
+        await self._worker.set_environment({**LARGE_MODELS, BASES: json.dumps(self._mapped)})
 
     async def _stop_evaluator_runners(self) -> None:
         for runner in self._runners.values():
@@ -336,8 +364,7 @@ class Scorer:
 
         code, is_bit_exact = self._get_evaluator_runner(job, declared), worker is self._worker
         # A round's time includes the model's, and a large model may spend the round's share of the job's limit.
-        is_large = self._engines[job.architecture].is_large
-        seconds = self._score_seconds * LARGE_TIMES / job.rounds if is_large else 0.0
+        seconds = compute_model_seconds(job, self._score_seconds)
         try:
             return await code.score(
                 job,
@@ -355,7 +382,16 @@ class Scorer:
         """Return the runner for a Python evaluator. Raises Retry(NO_SCIPY) if it needs SciPy and that is missing."""
         if declared.has_solvers and find_spec("scipy") is None:
             raise Retry(Reason.NO_SCIPY, "this project's evaluator needs scipy")
+        if has_tokenizer(job.evaluator) and not (find_spec("tokenizers") and find_spec("jinja2")):
+            raise Retry(Reason.UNTESTED_LIBRARY, "this project's evaluator needs the extra `language`")
         return self._runners[declared.has_solvers, find_package_format(job.evaluator)]
+
+
+def compute_model_seconds(job: ScoringJob, score_seconds: float = DEFAULT_SCORE_SECONDS) -> float:
+    """Return the time that a large model gets in each round of a Python evaluator, beyond the round's own limit."""
+    factor = compute_time_factor(job.architecture)
+    is_large = factor > 1 or find_pinned_model(job.architecture) is not None
+    return score_seconds * factor / job.rounds if is_large else 0.0
 
 
 async def _load(worker: Worker, job: ScoringJob) -> float:

@@ -5,8 +5,11 @@
 `legacy.torch_engine`.
 """
 
+import json
 import os
 import sys
+from contextlib import suppress
+from pathlib import Path
 
 from safetensors.numpy import save
 
@@ -21,7 +24,9 @@ from zarathustra.sandbox.worker import serve_sandboxed
 from zarathustra.scoring.dispatcher import Dispatcher, Engine, find_reason
 from zarathustra.scoring.float32 import digest as float32_digest
 from zarathustra.scoring.jobs import ScoringJob
+from zarathustra.scoring.language.decoders import load_tested_kernels, map_base
 from zarathustra.scoring.rounds import load_model, score_model
+from zarathustra.scoring.worker_environment import BASES
 
 # Warm-up job, scored before entering the sandbox, where lazy imports would fail.
 REHEARSAL = ScoringJob(
@@ -45,6 +50,10 @@ def main(descriptor: int, parent: int) -> None:
     greeting = {"engine": name_engine(), "float32": float32_digest.name_engine()}
     dispatcher = Dispatcher(ENGINE)
     dispatcher.score(REHEARSAL)
+    load_tested_kernels()
+    for folder in json.loads(os.environ.get(BASES, "{}")):
+        with suppress(OSError, Invalid):  # it was removed or damaged since, and no job for it gets this far
+            map_base(Path(folder))
     serve_sandboxed(
         descriptor,
         parent,

@@ -18,6 +18,7 @@ ONE_THREAD: Mapping[str, str] = {"OMP_NUM_THREADS": "1", "OPENBLAS_NUM_THREADS":
 PLAIN: Mapping[str, str] = {"GLIBC_TUNABLES": MALLOC, **ONE_THREAD}
 
 LARGE_MODELS: Mapping[str, str] = {"LARGE_MODELS": "1"}  # raises the worker's memory limit
+BASES = "BASES"  # the variable whose JSON object has the folders of the bases that a worker maps, as its keys
 
 PINS: Mapping[str, str] = {
     "MKL_CBWR": "COMPATIBLE",  # matrix products; MKL's only branch that works for every CPU vendor

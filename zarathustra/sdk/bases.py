@@ -5,6 +5,7 @@ Only safetensors files, JSON files, the chat template and the card's licence are
 """
 
 import asyncio
+import re
 import shutil
 from collections.abc import Sequence
 from dataclasses import replace
@@ -30,13 +31,14 @@ from zarathustra.formats.pinned_base import (
 from zarathustra.scoring.bases import MANIFEST, BaseFolder, Manifest, get_base_folder, hash_file, read_manifest
 from zarathustra.scoring.decoder.base import LAYOUT, prepare_weights
 from zarathustra.system.atomic_files import SHARED, lock_folder, replace_file
-from zarathustra.telemetry.status_line import report_step, reporting_progress, show_detail
+from zarathustra.telemetry.status_line import report_step, reporting_substep, show_detail
 
 CARD: Final = "README.md"
 SMALL_FILES: Final = (*REQUIRED_FILES, *OPTIONAL_FILES)
 PATTERNS: Final = (*SMALL_FILES, SHARD_INDEX, CARD, "model.safetensors", "model-*-of-*.safetensors")
 UNFINISHED: Final = ".unfinished"  # where a base is prepared; no reader looks there
 DOWNLOADS: Final = ".downloads"  # stays after a failure, so that the next attempt continues
+_LICENSE_LINE: Final = re.compile(r"""^license: *["']?([\w.+-]{1,64})["']? *$""", re.ASCII | re.MULTILINE)
 
 
 def add_base(name: str, folder: BaseFolder, *, source: Path | None = None) -> PinnedBase:
@@ -86,7 +88,7 @@ def pin_base(name: str | Path, revision: str | None = None, *, cache: Path | Non
         _validate_config(snapshot)
         commit = snapshot.name
         folder = _download(repository, commit, PATTERNS, cache)
-    with reporting_progress(f"hashing {repository}"):
+    with reporting_substep(f"hashing {repository}"):
         files = {path.name: hash_file(path) for path in _list_model_files(folder)}
     if missing := list_missing_files(files):
         cure = "Load it with transformers, and call `save_pretrained` on the model and its tokenizer"
@@ -111,7 +113,7 @@ def prepare_base(base: PinnedBase, source: Path | None = None, folder: BaseFolde
     folder = folder or get_base_folder()
     if folder.root is None:
         raise Invalid(Reason.BAD_SETTING, "there is no home folder to keep base models in: set XDG_CACHE_HOME")
-    with reporting_progress(f"verifying {base.repository}"):
+    with reporting_substep(f"verifying {base.repository}"):
         if folder.has(base):
             return _record_origin(base, folder.open(base))
     if source is None:
@@ -119,7 +121,7 @@ def prepare_base(base: PinnedBase, source: Path | None = None, folder: BaseFolde
     else:
         verify_files(base, source)
     folder.root.mkdir(parents=True, exist_ok=True)
-    with reporting_progress(f"preparing {base.repository}"):
+    with reporting_substep(f"preparing {base.repository}"):
         with lock_folder(folder.root):
             if not folder.has(base):  # another process may have held the lock
                 _write_prepared(base, source, folder.root)
@@ -135,7 +137,7 @@ async def prepare_pinned_base(architecture: bytes) -> None:
 
 def verify_files(base: PinnedBase, folder: Path) -> None:
     """Raise Invalid(BASE_UNAVAILABLE) unless a folder has the pinned files."""
-    with reporting_progress(f"verifying {base.repository}"):
+    with reporting_substep(f"verifying {base.repository}"):
         for name, checksum in base.files.items():
             if not (path := folder / name).is_file() or hash_file(path) != checksum:
                 why = f"{path} is missing, or is not the file that {base.name} was pinned with"
@@ -186,11 +188,9 @@ def _list_model_files(folder: Path) -> list[Path]:
 
 
 def _read_license(folder: Path) -> str:
-    from huggingface_hub import metadata_load
-
-    metadata = metadata_load(folder / CARD) if (folder / CARD).is_file() else None
-    license_name = (metadata or {}).get("license")
-    return license_name if isinstance(license_name, str) else ""
+    card = (folder / CARD).read_text(encoding="utf-8", errors="replace") if (folder / CARD).is_file() else ""
+    stated = _LICENSE_LINE.search(card)
+    return stated[1] if stated else ""
 
 
 def _download(repository: str, revision: str | None, patterns: Sequence[str], cache: Path | None) -> Path:

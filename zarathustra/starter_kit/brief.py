@@ -17,6 +17,7 @@ from zarathustra.formats import entry_traits
 from zarathustra.formats.gain_texts import describe_deciding_batches, describe_pay
 from zarathustra.formats.measures import ONE, OWN_CODE, Ceilings, Measure, describe_test_data
 from zarathustra.formats.metadata import DatasetInfo
+from zarathustra.starter_kit.adapter_training import ADAPTER, PACKAGES
 from zarathustra.starter_kit.first_submission import choose_extras, explain_funding
 from zarathustra.starter_kit.free_entry import (
     CLASS_ACCOUNT,
@@ -108,6 +109,11 @@ FIXED_FOLDER: Final = """\
 The folder has the architecture, the evaluator and the champion's weights. The script starts from the champion,
 trains for half a minute, and writes `{model}` next to itself. Change it, or write your own: any program
 that saves these tensors as safetensors will do."""
+
+ADAPTER_FOLDER: Final = """\
+The project pins the language model {base}, and takes any LoRA adapter for it of up to rank {rank}, on any of its
+attention and MLP projections. The script downloads that model, fine-tunes the champion's adapter with TRL, on a GPU if
+there is one, and saves it with peft in the folder `{model}` next to itself. Change it, or write your own."""
 
 FIXED_COMPETITION_FOLDER: Final = """\
 The folder has the architecture, the baseline's weights (`champion.safetensors`) and the training rows as the model
@@ -201,6 +207,10 @@ where it stopped and never pays twice. Do that soon: a model that is not reveale
 
 SEALED_RULES: Final = """\
 Your model is encrypted. Only operators can read it until it has won, and a miss stays secret."""
+
+PLAIN_RULES: Final = """\
+Your model is not encrypted, so anybody can read it, even if it earns nothing. `submit` stops until the model's author
+agrees to that with `--accept unsealed-model`."""
 
 PRICE_NOTE: Final = """\
 `submit` asks for at least half of the dry run's reward, or for `--min-reward`. A win that would earn less is
@@ -328,6 +338,8 @@ class Brief:
     counted_labels: Sequence[int] = ()  # the only classes or tags that the metric counts, if it has such a list
     cap: str = field(default="", kw_only=True)  # the sentence on the cap of all rewards, if the project has one
     chain_id: int = field(default=0, kw_only=True)
+    base_model: str = field(default="", kw_only=True)  # the name of a pinned base, whose entries are adapters
+    max_rank: int = field(default=0, kw_only=True)
     training_advice: str = field(default="", kw_only=True)  # for an environment or text tasks
     inputs: Mapping[str, Sequence[int]] = field(default_factory=dict, kw_only=True)  # the shapes for one row
     outputs: Mapping[str, Sequence[int]] = field(default_factory=dict, kw_only=True)
@@ -371,6 +383,9 @@ def write_brief(brief: Brief) -> bytes:
     extra = "train" if is_table and not brief.guide else "torch" if needs_torch else "evaluation"
     if not brief.is_competition:
         extra = choose_extras(brief.measure, converts_torch=needs_torch)
+    packages = f" {brief.guide.package}" if brief.guide else ""
+    if brief.base_model:
+        extra, packages = f"{extra},language", f" {PACKAGES}"
     page = (PAGE if brief.is_class else PAGE + WITHDRAWAL).format(
         project_id=brief.project_id,
         invitation=brief.invitation,
@@ -383,7 +398,7 @@ def write_brief(brief: Brief) -> bytes:
         to=" --to YOUR_WALLET" if brief.is_free else "",
         system="" if brief.is_competition else ", and Linux to sandbox an owner's code",
         **_write_install("" if brief.predictions else extra, brief),
-        packages=f" {brief.guide.package}" if brief.guide else "",
+        packages=packages,
         after=paid,
         **(_write_competition(brief) if brief.is_competition else _write_submission(brief)),
     )
@@ -503,10 +518,11 @@ def _write_payouts(prize: Prize) -> str:
 
 def _write_submission(brief: Brief) -> dict[str, str]:
     folder = MODULE_FOLDER if brief.has_own_module else OPEN_FOLDER if brief.ceilings else FIXED_FOLDER
+    folder, model = (ADAPTER_FOLDER, ADAPTER) if brief.base_model else (folder, MODEL)
     steps = STEPS.format(
-        folder=brief.training_advice + folder.format(model=MODEL),
+        folder=brief.training_advice + folder.format(model=model, base=_quote(brief.base_model), rank=brief.max_rank),
         project_id=brief.project_id,
-        model=MODEL,
+        model=model,
         bond=brief.bond,
         worse_tolerance=brief.worse_tolerance,
         **_describe_losses(brief),
@@ -524,8 +540,10 @@ def _write_submission(brief: Brief) -> dict[str, str]:
         rules += GOAL_RULES.format(batches=describe_deciding_batches(brief.rounds), pay=pay)
     if brief.is_sealed:
         rules += f"\n\n{SEALED_RULES}"
-    elif brief.measure and brief.measure.kind == OWN_CODE:
-        rules += f"\n\n{PYTHON_WARNING}"
+    else:
+        rules += f"\n\n{PLAIN_RULES}"
+        if brief.measure and brief.measure.kind == OWN_CODE:
+            rules += f"\n\n{PYTHON_WARNING}"
     return {"rules": rules, "account": account, "steps": steps}
 
 

@@ -81,6 +81,8 @@ class Briefs:
             is_private=self.is_private,
             chain_id=self.deployment.chain_id,
             has_own_module=form is not None and form.is_state_dict,
+            base_model=form.base_model if form else "",
+            max_rank=form.max_rank if form else 0,
             inputs=form.inputs if form else {},
             outputs=form.outputs if form else {},
             block_seconds=clock.block_seconds,

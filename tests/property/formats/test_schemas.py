@@ -39,6 +39,7 @@ PARSERS: Mapping[str, Callable[[str], object]] = {
     "architecture": lambda text: parse_architecture(text.encode()),
     "architecture-2": lambda text: parse_open_architecture(text.encode()),
     "architecture-4": lambda text: parse_architecture(text.encode()),
+    "architecture-6": lambda text: parse_architecture(text.encode()),
     "evaluator": lambda text: parse_evaluator(text.encode()),
     "evaluator-2": lambda text: parse_evaluator(text.encode(), "exact"),
     "metadata": lambda text: parse_metadata(text.encode()),

@@ -2,7 +2,9 @@
 
 import ast
 import json
+from collections.abc import Sequence
 from contextlib import nullcontext
+from dataclasses import replace
 from pathlib import Path
 from typing import Final
 
@@ -16,15 +18,16 @@ from zarathustra.authoring.continuous.evaluator import prepare_evaluator, valida
 from zarathustra.authoring.continuous.limits import Size
 from zarathustra.authoring.continuous.model_source import find_source, read_own_file
 from zarathustra.authoring.continuous.own_code import OwnFile
-from zarathustra.authoring.continuous.packing.discovery import pack_imports
+from zarathustra.authoring.continuous.packing.discovery import list_packable_imports, pack_imports
 from zarathustra.authoring.continuous.packing.installed import importing_beside
 from zarathustra.authoring.continuous.packing.selection import Selection
 from zarathustra.authoring.continuous.sizing import CALL_SECONDS
-from zarathustra.authoring.continuous.successor_baseline import inherit_baseline, require_collapse_is_seen
-from zarathustra.authoring.continuous.summary import check_noise, describe_scoring, describe_terms
-from zarathustra.authoring.continuous.terms import fetch_offer, write_terms
-from zarathustra.authoring.continuous.trial import compare_means, score_as_operator
+from zarathustra.authoring.continuous.successor_baseline import check_collapse_is_seen, inherit_baseline
+from zarathustra.authoring.continuous.summary import check_baseline, describe_scoring, describe_terms
+from zarathustra.authoring.continuous.terms import Offer, fetch_offer, write_terms
+from zarathustra.authoring.continuous.trial import check_agreement, compare_means, score_as_operator
 from zarathustra.core.errors import Invalid
+from zarathustra.core.findings import Accepted, Finding, Level, Rule, collect_findings, decide, has_error
 from zarathustra.core.reasons import Reason
 from zarathustra.drafting.options import LICENCE
 from zarathustra.files.adapters import describe_first_adapter
@@ -39,7 +42,6 @@ from zarathustra.sdk.evaluation.cliffs import check_cliffs
 from zarathustra.sdk.evaluation.unsandboxed import NOT_SANDBOXED
 from zarathustra.sdk.network.client import OpenReader, open_reader
 from zarathustra.sdk.network.config import Network
-from zarathustra.sdk.projects.creation_warnings import save_creation_warnings
 from zarathustra.sdk.projects.definition import Artefacts
 from zarathustra.sdk.projects.folder import (
     ARCHITECTURE,
@@ -54,10 +56,14 @@ from zarathustra.sdk.projects.folder import (
     write_folder,
 )
 from zarathustra.sdk.projects.packed_code import check_licences, describe_packages, find_packages
+from zarathustra.sdk.projects.saved_findings import remember_accepted, save_findings
 from zarathustra.sdk.publishing.folders import ANY_LIMITS
 from zarathustra.sdk.training.module_folder import encode_sample
 
-NO_NETWORK: Final = "No network is configured, so the fee and the operators' time limit assume Ethereum's defaults."
+NO_NETWORK: Final = Finding(
+    Rule.NO_NETWORK, "No network is configured, so the fee and the operators' time limit assume Ethereum's defaults."
+)
+LONG_SOURCE: Final = Finding(Rule.INCOMPLETE_KIT, "The module's source is left out, because it is longer than 64 KiB.")
 
 
 async def create_project(
@@ -74,8 +80,13 @@ async def create_project(
     if not isinstance(module, torch.nn.Module):
         raise Invalid(Reason.BAD_ARGUMENT, f"pass an instance of torch.nn.Module, not {type(module).__name__}")
     file = attach_data(evaluator if isinstance(evaluator, OwnFile) else read_own_file(evaluator), options.data)
-    with nullcontext() if options.packages is None else importing_beside(file.path):
-        return await _create(folder, module, example, file, options, network, connect)
+    notes = {}
+    if options.packages is None and (imports := list_packable_imports(file)):
+        options, notes = replace(options, packages=()), {"packages": f"set to [], for {', '.join(imports)}"}
+    with nullcontext() if options.packages is None else importing_beside(file.path), collect_findings() as findings:
+        findings.extend(options.findings)
+        draft = await _create(folder, module, example, file, options, network, connect, findings)
+    return replace(draft, notes={**draft.notes, **notes})
 
 
 async def _create(
@@ -86,47 +97,47 @@ async def _create(
     options: ContinuousOptions,
     network: Network | None,
     connect: OpenReader,
+    findings: list[Finding],
 ) -> ContinuousDraft:
+    stop_at_error(findings, options.accepted)
     inherited = await inherit_baseline(module, example, file, options, network, connect)
     options = inherited.options
+    findings += inherited.findings
     validate_evaluator(file, options)
     selection = None if options.packages is None else Selection(options.packages, file.path)
-    about = _write_metadata(folder, file, options)
+    about = write_metadata(folder, file, options)
     offer = await fetch_offer(options.reward, options.duration, network, connect)
 
     options.progress("converting the module")
-    about_copy: list[str] = []
-    signature, converted = convert_as_called(module, example, file, options, warn=about_copy.append)
+    signature, converted = convert_as_called(module, example, file, options, findings)
     spec = ProjectSpec(architecture=converted.architecture, metadata=about, preprocessing=b"")
     if options.fit_evaluator:
         file = options.fit_evaluator(file, converted)
 
     options.progress("scoring it in torch")
-    prepared = prepare_evaluator(file, signature, spec.fixed_architecture, options)
+    prepared = prepare_evaluator(file, signature, spec.fixed_architecture, options, findings)
     if inherited.collapsed_leads is not None:
-        require_collapse_is_seen(inherited.collapsed_leads, prepared.size)
+        findings += check_collapse_is_seen(inherited.collapsed_leads, prepared.size)
+    stop_at_error(findings, options.accepted)
     if selection:
         options.progress("packing what the evaluator imports")
-        prepared = await pack_imports(prepared, selection, converted)
+        prepared, unmet_needs = await pack_imports(prepared, selection, converted)
+        findings += unmet_needs
     spec = spec.extend(evaluator=prepared.source)
     unused, about_training = check_trainability(signature, converted, file, options.metric)
-    warnings = [
-        *inherited.warnings,
-        *about_copy,
-        *prepared.warnings,
-        *about_training,
-        *check_saving(module, converted),
-    ]
+    findings += [*about_training, *check_saving(module, converted)]
     del signature  # its float32 copy of a large model makes way for the operators' worker
 
     options.progress("scoring it as operators will")
     artefacts = Artefacts.from_spec(spec, converted.weights, data=prepared.data, base=converted.base)
+    findings += options.check_artefacts(artefacts)
+    stop_at_error(findings, options.accepted)
     scores, round_seconds, is_sandboxed = await score_as_operator(artefacts, prepared.trial)
+    findings += [*check_agreement(prepared.trial, spec.measure, scores), *([] if is_sandboxed else [NOT_SANDBOXED])]
     round_seconds = max(round_seconds, options.longest_round_seconds)
     baseline, size = spec.measure.average(scores), prepared.size
     work = _estimate_work(spec.fixed_architecture, size, round_seconds)
 
-    source = (options.source or find_source(module, options.call)).encode()
     files = {
         ARCHITECTURE: converted.architecture,
         BASE: converted.base,
@@ -134,49 +145,64 @@ async def _create(
         metadata.ADAPTER_CONFIG: describe_first_adapter(module),
         INITIAL: converted.weights,
         PYTHON_EVALUATOR: prepared.source,
-        metadata.MODEL_SOURCE: source,
+        metadata.MODEL_SOURCE: _read_source(module, options, findings),
         metadata.SAMPLE: encode_sample(prepared.sample) if prepared.sample else b"",
         METADATA: metadata.set_baseline_score(about, baseline),
         **inherited.files,
         TERMS: write_terms(offer, spec.measure, scores, rounds=size.effort.rounds, work=work),
     }
-    warnings += _save_files(folder, files)
-    if not is_sandboxed:
-        warnings.append(NOT_SANDBOXED)
+    decide(findings, options.accepted)
+    save_files(folder, files)
 
     terms = load_terms(folder, ANY_LIMITS, offer.market.token)
-    needed_work = _estimate_work(spec.fixed_architecture, size.without_spare_calls(), round_seconds)
-    spare_cost = offer.compute_cost(work) - offer.compute_cost(needed_work)
-    shown_cost = f"up to {terms.currency.format(spare_cost)}" if spare_cost else "nothing"
-    notes = describe_scoring(spec, prepared, scores, shown_cost) | describe_terms(terms, spec, baseline, offer)
-    notes = {**inherited.notes, **notes, **unused}
+    shown_cost = _describe_spare_cost(offer, spec.fixed_architecture, size, round_seconds)
+    notes = {
+        **inherited.notes,
+        **describe_scoring(spec, prepared, scores, shown_cost),
+        **describe_terms(terms, spec, baseline, offer),
+        **unused,
+    }
     if packages := find_packages(prepared.source, prepared.data):
         notes |= describe_packages(packages)
-        warnings += check_licences(packages)
-    warnings += check_noise(prepared.trial, scores, terms)
+        findings += check_licences(packages)
+    findings += check_baseline(prepared.trial, scores, terms)
     options.progress("searching for rare failures")
     cliffs = check_cliffs(artefacts, terms, baseline)
-    save_creation_warnings(folder, cliffs)
-    warnings += cliffs
-    if network is None:
-        warnings.append(NO_NETWORK)
-    return ContinuousDraft(*compare_means(prepared.trial, spec.measure, scores), notes, warnings)
+    _remember(folder, findings, cliffs, options.accepted)
+    shown = decide([*findings, *cliffs, *([] if network else [NO_NETWORK])], options.accepted)
+    return ContinuousDraft(*compare_means(prepared.trial, spec.measure, scores), notes, list(map(str, shown)), shown)
 
 
-def _save_files(folder: Path, files: dict[str, bytes]) -> list[str]:
-    """Write the files that are not empty, and return warnings about the source code among them."""
-    warnings = []
-    if len(files[metadata.MODEL_SOURCE]) > metadata.LINKED_FILES[metadata.MODEL_SOURCE]:
-        files = {**files, metadata.MODEL_SOURCE: b""}
-        warnings.append("The module's source is left out, because it is longer than 64 KiB.")
+def stop_at_error(findings: Sequence[Finding], accepted: Accepted) -> None:
+    """Refuse before the next expensive step. An objection waits, so that one refusal lists all of them."""
+    if has_error(findings):
+        decide(findings, accepted)
+
+
+def _read_source(module: torch.nn.Module, options: ContinuousOptions, findings: list[Finding]) -> bytes:
+    source = (options.source or find_source(module, options.call)).encode()
+    if len(source) <= metadata.LINKED_FILES[metadata.MODEL_SOURCE]:
+        return source
+    findings.append(LONG_SOURCE)
+    return b""
+
+
+def _remember(folder: Path, findings: Sequence[Finding], cliffs: Sequence[Finding], accepted: Accepted) -> None:
+    """Save what `check` should repeat, but cannot find itself, and what the owner has accepted."""
+    objections = [finding for finding in findings if finding.rule.level is Level.OBJECTION]
+    save_findings(folder, [*objections, *cliffs])
+    remember_accepted(folder, accepted)
+
+
+def save_files(folder: Path, files: dict[str, bytes]) -> None:
+    """Write the files that are not empty. Raises Invalid if the source code among them has a secret."""
     for name in (metadata.MODEL_SOURCE, PYTHON_EVALUATOR):
-        validate_no_secret(name, files[name])
+        validate_no_secret(name, files.get(name, b""))
     write_folder(folder, {name: content for name, content in files.items() if content})
     Consent.OWN.record(files[PYTHON_EVALUATOR])
-    return warnings
 
 
-def _write_metadata(folder: Path, evaluator: OwnFile, options: ContinuousOptions) -> bytes:
+def write_metadata(folder: Path, evaluator: OwnFile, options: ContinuousOptions) -> bytes:
     docstring = (ast.get_docstring(evaluator.tree) or "")[: metadata.MAX_TEXT]
     paragraphs = map(metadata.clean_text, docstring.split("\n\n"))
     document = {
@@ -190,6 +216,15 @@ def _write_metadata(folder: Path, evaluator: OwnFile, options: ContinuousOptions
     content = (json.dumps(document, ensure_ascii=False, indent=1) + "\n").encode()
     metadata.parse_metadata(content)
     return content
+
+
+def _describe_spare_cost(offer: Offer, architecture: Architecture, size: Size, round_seconds: float) -> str:
+    """Return what the spare calls add to the fee."""
+    allowed, needed = (
+        offer.compute_cost(_estimate_work(architecture, calls, round_seconds))
+        for calls in (size, size.without_spare_calls())
+    )
+    return f"up to {offer.market.token.format(allowed - needed)}" if allowed > needed else "nothing"
 
 
 def _estimate_work(architecture: Architecture, size: Size, round_seconds: float) -> int:

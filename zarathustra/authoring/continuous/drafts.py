@@ -4,6 +4,7 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, Final
 
+from zarathustra.core.findings import Accepted, Finding, summarize
 from zarathustra.core.formatting.rows import format_rows
 from zarathustra.core.promotion import MIN_ROUNDS
 from zarathustra.sdk.competitions.deadlines import Deadline
@@ -31,9 +32,13 @@ class ContinuousOptions:
     call: Callable[..., Any] | str | None = None
     data: Mapping[str, Any] | None = None
     packages: Sequence[str] | None = None
+    accepted: Accepted = frozenset()
+    findings: Sequence[Finding] = ()  # of the checks of a generated test, which ran earlier
+    adapter: Callable[..., Any] | None = None  # a generated test's own `call`, around the owner's
     longest_round_seconds: float = 0.0  # if a better model can make a round last longer than the baseline's
     source: str | None = None
     fit_evaluator: Callable[[Any, Any], Any] | None = None  # sizes an `OwnFile` for the `ConvertedModule`
+    check_artefacts: Callable[[Any], Sequence[Finding]] = lambda _: ()  # a generated test's check of its `Artefacts`
     torch_rounds: int = MIN_ROUNDS  # of the trial, which are compared with the operators' first ones
     copy_check_rows: int | None = None  # of each call, on which the module is compared with its copy
     sample_name: str = "samples"  # in advice on the size of a generated test
@@ -49,12 +54,14 @@ class ContinuousDraft:
         operator_score: The same mean as operators compute it, on the same test data.
         notes: What was derived, such as the rewards and the limits, by topic.
         warnings: What you should look at before you publish.
+        findings: The same warnings, each with the id of its rule.
     """
 
     torch_score: float
     operator_score: float
     notes: Mapping[str, str]
     warnings: Sequence[str]
+    findings: Sequence[Finding] = ()
 
     def __str__(self) -> str:
-        return "\n".join([format_rows(self.notes), *(f"warning: {text}" for text in self.warnings)])
+        return format_rows({**self.notes, **summarize(self.findings)})

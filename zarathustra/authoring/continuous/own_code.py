@@ -46,6 +46,7 @@ class OwnFile:
     original_types: Mapping[str, str] = field(default_factory=dict)  # of the arrays that `data` stores in another type
     restored_types: Mapping[str, str] = field(default_factory=dict)  # those of them that the functions get back
     settings: Mapping[str, float] | None = None
+    has_tokenizer: bool = False  # in `data`, for an `evaluator/13`
 
     @cached_property
     def tree(self) -> ast.Module:
@@ -112,6 +113,7 @@ class TrialRound:
     rows: Sequence[int]
     seconds: float
     evaluate_seconds: float  # without running the file's top level
+    step_seconds: float  # of the owner's own code between two calls, or 0 if there is one call
     checksum: int  # of all inputs
     needs_adapter: bool  # whether the operators' model could not take a call as it is
     extremes: tuple[float, float]  # of the result, before the mean of each sample is taken
@@ -126,25 +128,30 @@ def run_round(
 ) -> TrialRound:
     """Run the owner's `evaluate` on the test data that operators generate from this key."""
     rows, checksum, needs_adapter, started = [], 0, False, time.thread_time()
+    between_calls, returned = 0.0, 0.0
 
     def record(*args: Any, **kwargs: Any) -> Any:
-        nonlocal checksum, needs_adapter
+        nonlocal checksum, needs_adapter, between_calls, returned
+        between_calls += time.thread_time() - returned if rows else 0.0
         call = signature.model.bind(args, kwargs)
         batches = signature.to_batches(call)
         rows.append(len(batches[0]))
         checksum += sum(crc32(one.tobytes()) for one in batches)
         needs_adapter |= list(map(np.shape, list_arrays(args).values())) != [one.shape for one in batches]
-        return edit_outputs(signature.model.run(call))
+        outputs = edit_outputs(signature.model.run(call))
+        returned = time.thread_time()
+        return outputs
 
     def evaluate(names: Mapping[str, Any], rng: np.random.Generator) -> tuple[Array, float]:
         loaded = time.thread_time()
-        return _parse_result(names["evaluate"](record, rng), metric), time.thread_time() - loaded
+        return parse_result(names["evaluate"](record, rng), metric), time.thread_time() - loaded
 
     result, evaluate_seconds = evaluator.run_seeded(key, evaluate)
     if not rows:
         raise Invalid(Reason.BAD_EVALUATOR, "evaluate never calls the model")
     seconds, extremes = time.thread_time() - started, (float(result.min()), float(result.max()))
-    return TrialRound(_average_samples(result), rows, seconds, evaluate_seconds, checksum, needs_adapter, extremes)
+    values, step_seconds = average_samples(result), between_calls / max(1, len(rows) - 1)
+    return TrialRound(values, rows, seconds, evaluate_seconds, step_seconds, checksum, needs_adapter, extremes)
 
 
 def run_repeatedly(
@@ -153,16 +160,16 @@ def run_repeatedly(
     """Return the values of each run of `evaluate` in a round that repeats it."""
 
     def run(names: Mapping[str, Any], rng: np.random.Generator) -> Any:
-        return repeat(lambda counted: _parse_result(names["evaluate"](counted, rng), metric), model, *repetition)
+        return repeat(lambda counted: parse_result(names["evaluate"](counted, rng), metric), model, *repetition)
 
-    return list(map(_average_samples, evaluator.run_seeded(key, run)))
+    return list(map(average_samples, evaluator.run_seeded(key, run)))
 
 
-def _average_samples(result: Array) -> Array:
+def average_samples(result: Array) -> Array:
     return result.reshape(len(result), -1).mean(axis=1) if result.size > 1 else result.reshape(())
 
 
-def _parse_result(result: object, metric: str | None) -> Array:
+def parse_result(result: object, metric: str | None) -> Array:
     if isinstance(result, dict):
         if metric not in result:
             why = f"evaluate returns several metrics: choose one of {', '.join(map(str, result))} with `metric`"

@@ -15,7 +15,7 @@ from zarathustra.authoring.continuous.own_code import OwnFile, Repetition
 from zarathustra.authoring.continuous.own_source import embed_source
 from zarathustra.authoring.continuous.repetition import repeat
 from zarathustra.formats.score_scale import WRAPPER_HEADING, ScoreScale
-from zarathustra.formats.versions import GOAL_DECLARATION, PACKAGES_DECLARATION
+from zarathustra.formats.versions import GOAL_DECLARATION, LANGUAGE_DECLARATION, PACKAGES_DECLARATION
 from zarathustra.store.unixfs import compute_cid
 
 SCALED_LOSSES: Final = "_scaled_losses"  # clients call this function too, for training
@@ -94,6 +94,8 @@ class Wrapper:
 def write_evaluator(evaluator: OwnFile, wrapper: Wrapper) -> bytes:
     """Return the file to publish. Its first line declares the format, so the owner's lines move down by one."""
     declaration = PACKAGES_DECLARATION if wrapper.packed_data else GOAL_DECLARATION
+    if evaluator.has_tokenizer:
+        declaration = LANGUAGE_DECLARATION
     parameters, data = (["model", "rng", "data"], ", data") if evaluator.data else (["model", "rng"], "")
     added = WRAPPER.format(
         heading=WRAPPER_HEADING,

@@ -50,6 +50,7 @@ class Kind(IntEnum):
 
 CALL_PREFIX, OUTPUT_PREFIX = bytes([Kind.CALL]), bytes([Kind.OUTPUT])
 COMPILED_PREFIX = CALL_PREFIX + b"\0"  # before the code of an evaluator, or of its packages
+OTHER_TOKENS = b"other tokens"  # replaces the packages' code if this machine does not reproduce the project's tokenizer
 
 
 class Purpose(IntEnum):

@@ -21,6 +21,7 @@ from zarathustra.scoring.metrics import NANO, Round, build_failed_round, join_ro
 from zarathustra.scoring.owner_code.conversation import ENDED, CallModel, Conversation, PipedModel
 from zarathustra.scoring.owner_code.messages import (
     COMPILED_PREFIX,
+    OTHER_TOKENS,
     OUTPUT_PREFIX,
     WITH_PACKAGES,
     Deal,
@@ -215,6 +216,8 @@ class PackedCode(OwnerCode):
         if job.data != self._data:
             self._package_bytecode = await self._compile(replace(job, purpose=Purpose.COMPILE_PACKAGES))
             self._data = job.data
+        if self._package_bytecode == OTHER_TOKENS:  # no code of the owner's has run, so it cannot be forged
+            raise Retry(Reason.UNTESTED_LIBRARY, "this version of `tokenizers` does not give the project's tokens")
         job = replace(job, package_bytecode=self._package_bytecode)
         return await super().run_round(job, model, model_seconds=model_seconds)
 

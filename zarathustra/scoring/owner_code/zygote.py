@@ -7,6 +7,7 @@ modules. With those, an evaluator in another format could work here, but fail on
 
 import os
 import sys
+from dataclasses import replace
 from functools import partial
 
 from numpy._core._multiarray_umath import __cpu_dispatch__, __cpu_features__  # type: ignore[import-not-found]
@@ -18,6 +19,7 @@ from zarathustra.scoring.owner_code import profiling, program  # noqa: F401  (`c
 from zarathustra.scoring.owner_code.messages import CPU_SECONDS, WITH_PACKAGES
 
 LIMITS = isolation.Limits(memory_bytes=256 * 1024 * 1024, cpu_seconds=CPU_SECONDS, has_randomness=False)
+LANGUAGE_LIMITS = replace(LIMITS, memory_bytes=768 * 1024 * 1024)  # with room for a tokenizer of 262,000 tokens
 
 
 def main(descriptor: int, parent: int) -> None:
@@ -32,9 +34,13 @@ def main(descriptor: int, parent: int) -> None:
 
         rounds.warm_up(package_format)
         run = rounds.run_job
-    if package_format != versions.EVALUATOR_12:
-        del versions.EVALUATOR_12  # importing it fails in the earlier formats, as it does on earlier releases
-    serve_forked(descriptor, parent, partial(program.serve, run=run), greeting={}, limits=LIMITS)
+    limits = LANGUAGE_LIMITS if package_format == versions.EVALUATOR_13 else LIMITS
+    # Importing a later format's name fails in the earlier formats, as it does on earlier releases.
+    if package_format not in (versions.EVALUATOR_12, versions.EVALUATOR_13):
+        del versions.EVALUATOR_12
+    if package_format != versions.EVALUATOR_13:
+        del versions.EVALUATOR_13
+    serve_forked(descriptor, parent, partial(program.serve, run=run), greeting={}, limits=limits)
 
 
 if __name__ == "__main__":

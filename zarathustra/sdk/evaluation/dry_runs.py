@@ -40,6 +40,7 @@ from zarathustra.relaying.ranking import LatePlace
 from zarathustra.scoring.evaluation import Score, build_jobs, evaluate, tie_failed_rounds
 from zarathustra.scoring.jobs import ScoringJob
 from zarathustra.scoring.scorer import Scorer
+from zarathustra.sdk.bases import prepare_pinned_base
 from zarathustra.sdk.evaluation.clipping import describe_clipping
 from zarathustra.sdk.evaluation.holdout import validate_test_set
 from zarathustra.sdk.evaluation.preflight import score_in_process
@@ -190,6 +191,7 @@ async def try_model(reader: Reader, project_id: ProjectId, parameters: bytes, *,
     require_torch(artefacts.architecture)
     architecture = artefacts.spec.architecture
     parameters = fit_submission(parameters, architecture, artefacts.base)
+    await prepare_pinned_base(artefacts.architecture)
     request = _build_request(project, artefacts, parameters)
     if artefacts.spec.is_competition:
         trial = await _try_in_competition(reader, project_id, project, artefacts, request)
@@ -232,7 +234,7 @@ async def _try_against_champion(
         result, pairs = await repeat_evaluation(record_job, request, engine, project)
         warnings = await describe_clipping(score, jobs[-1], pairs[-1][1], artefacts.spec) if pairs else ()
     if not is_sandboxed:
-        warnings = (*warnings, NOT_SANDBOXED)
+        warnings = (*warnings, str(NOT_SANDBOXED))
     level = find_level(request.evaluator) if pairs else None
     trial = build_trial(
         compute_scores(result), result.reason, project, pairs, level=level, is_worst_half=has_goal(request.evaluator)
@@ -435,6 +437,7 @@ async def evaluate_jailed(request: EvaluateRequest) -> EvaluateResult:
     has no sandbox.
     """
     require_torch(request.architecture)
+    await prepare_pinned_base(request.architecture)
     async with Scorer() as scorer:
         return await evaluate(scorer.score, request, await scorer.start(request.architecture))
 

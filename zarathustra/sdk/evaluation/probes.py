@@ -13,13 +13,15 @@ from numpy.typing import NDArray
 from safetensors.numpy import load, save
 
 from zarathustra.drafting.baselines.networks import build_random_parameters
+from zarathustra.formats.decoder.adapter import parse_adapter
+from zarathustra.formats.language_model import PinnedModel
 from zarathustra.formats.model_file import GRAPH_KEY, encode_model
 from zarathustra.formats.open_architecture import (
     OpenArchitecture,
     parse_any_architecture,
 )
-from zarathustra.formats.parameters import MAX_MAGNITUDE, parse_trained
-from zarathustra.formats.tensor_file import read_metadata
+from zarathustra.formats.parameters import MAX_MAGNITUDE, get_adapter_rules, parse_trained
+from zarathustra.formats.tensor_file import add_metadata, read_metadata
 
 NEIGHBOUR: Final = "neighbour"  # the baseline with slightly perturbed weights
 SHIFT: Final = 0.1  # relative size of that perturbation
@@ -33,6 +35,8 @@ def build_probes(architecture: bytes, initial: bytes) -> Mapping[str, bytes]:
     if isinstance(parsed := parse_any_architecture(architecture), OpenArchitecture):
         factors = {"constant": 0.0, SCALED_UP: SCALE, NEIGHBOUR: 1 + SHIFT}
         return {name: _scale_outputs(parsed, initial, factor) for name, factor in factors.items()}
+    if parsed.language:  # its base has learned all that matters, and each further probe would take minutes
+        return {NEIGHBOUR: _change_adapter(parsed.language, initial, 1 + SHIFT)}
     weights = parse_trained(parsed, initial)
     random, limit = np.random.default_rng(0), np.inf if parsed.weights else MAX_MAGNITUDE
     return {
@@ -50,11 +54,22 @@ def build_invalid_probes(architecture: bytes, initial: bytes) -> Mapping[str, by
     """Build invalid probe models by name, which every evaluator must reject."""
     if isinstance(parsed := parse_any_architecture(architecture), OpenArchitecture):
         return {"NaN": _scale_outputs(parsed, initial, np.nan)}
+    if parsed.language:
+        return {"NaN": _change_adapter(parsed.language, initial, np.nan)}
     weights = parse_trained(parsed, initial)
     return {
         "NaN": save({name: np.full_like(values, np.nan) for name, values in weights.items()}),
         "oversized": save({name: np.repeat(values, 2, axis=0) for name, values in weights.items()}),
     }
+
+
+def _change_adapter(model: PinnedModel, adapter: bytes, factor: float) -> bytes:
+    """Multiply an adapter's update by `factor`."""
+    tensors = {}
+    for module, lora in parse_adapter(adapter, get_adapter_rules(model)).modules.items():
+        first, second = (f"base_model.model.{module}.lora_{name}.weight" for name in "AB")
+        tensors |= {first: lora.a, second: lora.b * np.float32(factor)}
+    return add_metadata(save(tensors), read_metadata(adapter))
 
 
 def _scale_outputs(project: OpenArchitecture, model: bytes, factor: float) -> bytes:

@@ -22,8 +22,16 @@ TEXT_NOTE: Final = (
     " The score is that of greedy generation: call `model.generate` with `do_sample=False` and "
     "`max_new_tokens={max_new_tokens}`. Use `tokenizer = AutoTokenizer.from_pretrained(folder)`, and pass "
     "`eos_token_id=tokenizer.eos_token_id` too. **Write your prompts exactly as `tasks(rng, n)` in `evaluator.py` "
-    "does**, and add no chat template. Nobody has checked that file either."
+    "does**, and apply the chat template only to prompts that are messages. Nobody has checked that file."
 )
+PINNED_CODE: Final = """\
+import peft
+from transformers import AutoModelForCausalLM
+
+base_model = AutoModelForCausalLM.from_pretrained({source}, dtype="float32")
+model = peft.PeftModel.from_pretrained(base_model, str(folder)).eval()"""
+PINNED_NOTE: Final = "This is a LoRA adapter for `{base}`, and the score holds for exactly that revision."
+LOCAL_BASE_NOTE: Final = " That base is not on the Hub: `base_folder` is the path of your copy of it."
 
 SB3_CODE: Final = """\
 from safetensors.torch import load_file

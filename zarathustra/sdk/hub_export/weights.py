@@ -23,12 +23,14 @@ from zarathustra.files.adapters import (
 )
 from zarathustra.files.saved_folders import ADAPTER_FILE, explain_unusable_folder, read_layout
 from zarathustra.files.sb3 import NORMALIZER, SOURCE_HEADER
+from zarathustra.formats.decoder.adapter import unpack_adapter
+from zarathustra.formats.language_model import PinnedModel
 from zarathustra.formats.metadata import ADAPTER_CONFIG, LINKED_FILES, MODEL_SOURCE
 from zarathustra.formats.module_state import ATTRIBUTE, CALL_NOTE, BatchType, StateTensor
-from zarathustra.formats.parameters import iter_fixed_state, parse_model, parse_trained
+from zarathustra.formats.parameters import get_adapter_rules, iter_fixed_state, parse_model, parse_trained
 from zarathustra.formats.strict_json import parse_object
 from zarathustra.formats.tensor_file import read_metadata
-from zarathustra.formats.text_tasks import find_max_new_tokens
+from zarathustra.formats.text_tasks import find_max_new_tokens, has_text_tasks
 from zarathustra.sdk.hub_export import usage
 from zarathustra.sdk.projects.definition import Artefacts
 from zarathustra.sdk.projects.folder import ARCHITECTURE, BASE, CHAMPION, PREPROCESSING, PYTHON_EVALUATOR
@@ -58,6 +60,8 @@ class ModelFiles:
 
 def convert_champion(artefacts: Artefacts) -> ModelFiles:
     """Return a peft adapter, a state dict for the owner's class, or else the project's own model files."""
+    if pinned := artefacts.spec.pinned_model:
+        return _add_text_files(_unpack_lora(pinned, artefacts.parameters), artefacts)
     if not artefacts.spec.has_own_module:
         return _copy_graph(artefacts)
     state, recorded = _read_state(artefacts), read_settings(artefacts.base)
@@ -69,10 +73,8 @@ def convert_champion(artefacts: Artefacts) -> ModelFiles:
         model = _convert_module(artefacts, saved)
     if source := artefacts.attachments.get(MODEL_SOURCE):
         model = replace(model, files={**model.files, MODEL_SOURCE: source}, note=model.note + usage.SOURCE_NOTE)
-    if max_new_tokens := find_max_new_tokens(artefacts.evaluator):
-        note = model.note + usage.TEXT_NOTE.format(max_new_tokens=max_new_tokens)
-        files = {PYTHON_EVALUATOR: artefacts.evaluator, **build_tokenizer_files(artefacts.evaluator, artefacts.data)}
-        model = replace(model, files={**model.files, **files}, note=note)
+    if has_text_tasks(artefacts.evaluator):
+        model = _add_text_files(model, artefacts)
     elif artefacts.base and CALL_NOTE in read_metadata(artefacts.base):
         model = replace(model, note=model.note + usage.CALL_WARNING)
     if attributes := {tensor: values for tensor, values in state.items() if tensor not in saved}:
@@ -82,6 +84,28 @@ def convert_champion(artefacts: Artefacts) -> ModelFiles:
     # Anybody can rebuild a model of the Hub, and a graph that ends in the owner's loss cannot predict.
     ends_in_loss = artefacts.spec.is_competition and artefacts.spec.measure.is_own_loss
     return model if model.base_model or ends_in_loss else _add_onnx(model, artefacts)
+
+
+def _unpack_lora(model: PinnedModel, parameters: bytes) -> ModelFiles:
+    """Return a peft folder. A pinned base's name has only letters, digits and `._-/@`, so it is safe in a card."""
+    base, rules = model.base, get_adapter_rules(model)
+    source = f'"{base.repository}", revision="{base.commit}"' if base.commit else "base_folder"
+    return ModelFiles(
+        unpack_adapter(parameters, rules),
+        library="peft",
+        code=usage.PINNED_CODE.format(source=source),
+        note=usage.PINNED_NOTE.format(base=base.name) + ("" if base.commit else usage.LOCAL_BASE_NOTE),
+        base_model=rules.repository,
+    )
+
+
+def _add_text_files(model: ModelFiles, artefacts: Artefacts) -> ModelFiles:
+    """Add the evaluator and the tokenizer of a test on text, and say how to generate as operators do."""
+    if not (max_new_tokens := find_max_new_tokens(artefacts.evaluator)):
+        return model
+    note = model.note + usage.TEXT_NOTE.format(max_new_tokens=max_new_tokens)
+    files = {PYTHON_EVALUATOR: artefacts.evaluator, **build_tokenizer_files(artefacts.evaluator, artefacts.data)}
+    return replace(model, files={**model.files, **files}, note=note)
 
 
 def _copy_graph(artefacts: Artefacts) -> ModelFiles:

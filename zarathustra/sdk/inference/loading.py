@@ -78,10 +78,17 @@ async def fetch_predictor(reader: Reader, project_id: ProjectId, champion: int |
     return predictor
 
 
+def _require_graph(spec: ProjectSpec) -> None:
+    if spec.pinned_model:
+        cure = "Export it with `zarathustra project export --hugging-face`, or call `zarathustra.load_module`"
+        raise Invalid(Reason.BAD_SETTING, f"this project's model is a LoRA adapter, which runs in peft. {cure}")
+
+
 async def _fetch_champion(reader: Reader, project_id: ProjectId, champion: int | None) -> Predictor:
     index, _ = await select_champion_to_use(reader, project_id, champion)
     project = await reader.market.fetch_project(project_id)
     spec = await fetch_spec(reader, project_id, "architecture", "preprocessing", project=project)
+    _require_graph(spec)
     parameters = await fetch_model(reader, project_id, index)
     document, preprocessing = spec.get_file("architecture"), spec.get_file("preprocessing")
     predictor = Predictor(
@@ -152,6 +159,7 @@ def load_predictor(folder: str | PathLike[str]) -> Predictor:
         raise Invalid(Reason.UNREADABLE, f"the folder has neither {CHAMPION} nor {INITIAL}", path=folder)
     document = read_document(folder / ARCHITECTURE, max_bytes=MAX_ARCHITECTURE_BYTES)
     spec = ProjectSpec(architecture=document)
+    _require_graph(spec)
     architecture = spec.architecture
     base = read_base(folder / BASE, document) if architecture.frozen else b""
     preprocessing = None

@@ -1,7 +1,7 @@
-"""Writes a text project's tokenizer for transformers, from the tables with which operators tokenize.
+"""Writes a text project's tokenizer for transformers, from the project's data file.
 
-Those tables are in the project's data file, so contributors get the very tokenizer that scores them. They are
-untrusted, and supply only tokens and numbers: no class name, regular expression or chat template of the owner's.
+Contributors thus get the very tokenizer that scores them. That file is untrusted, so it supplies no class name or other
+setting by which transformers would run code. Projects from before `evaluator/13` have only tables of tokens and merges.
 """
 
 import json
@@ -14,11 +14,18 @@ import numpy as np
 from zarathustra.core.errors import Invalid
 from zarathustra.formats.evaluators.data_set import read_arrays
 from zarathustra.formats.text_tasks import find_end_token
+from zarathustra.formats.tokenizer_settings import TokenizerSettings, read_tokenizer
+from zarathustra.formats.versions import has_tokenizer
 from zarathustra.scoring.owner_code.arrays import Array
 from zarathustra.telemetry.user_warnings import warn_user
 
 TOKENIZER: Final = "tokenizer.json"
 TOKENIZER_CONFIG: Final = "tokenizer_config.json"
+PLAIN_CONFIG: Final[Mapping[str, object]] = {
+    "tokenizer_class": "PreTrainedTokenizerFast",
+    "clean_up_tokenization_spaces": False,
+    "model_input_names": ["input_ids", "attention_mask"],
+}
 MAX_TOKENS: Final = 2**18  # and as many merges
 MAX_BYTES: Final = 2**22  # of the table, of all tokens together, and of all merges
 BYTE_LEVEL: Final = {"type": "ByteLevel", "add_prefix_space": False, "trim_offsets": True, "use_regex": True}
@@ -28,16 +35,24 @@ LAST_SPLIT_IS_DIGITS: Final = "|[0-9"  # an added token's bracket is escaped
 
 def build_tokenizer_files(evaluator: bytes, data: bytes) -> dict[str, bytes]:
     """Return the files that `AutoTokenizer.from_pretrained` reads, or none unless this is a text project."""
-    if (end_token := find_end_token(evaluator)) is None:
-        return {}
     try:
-        return _build_files(read_arrays(data), end_token)
+        if has_tokenizer(evaluator):
+            return write_tokenizer_files(*read_tokenizer(read_arrays(data)))
+        end_token = find_end_token(evaluator)
+        return {} if end_token is None else _build_files(read_arrays(data), end_token)
     except (Invalid, ValueError, TypeError, LookupError, AttributeError, RecursionError):
         warn_user(f"The folder gets no {TOKENIZER}, because the project's tokenizer is malformed or too large.")
         return {}
 
 
-def list_byte_letters() -> list[str]:
+def write_tokenizer_files(vocabulary: bytes, settings: TokenizerSettings) -> dict[str, bytes]:
+    """Return the files of an `evaluator/13`'s tokenizer. transformers renders the template in Jinja's sandbox."""
+    special_tokens = {"pad_token": settings.special_tokens.get("eos_token"), **settings.special_tokens}
+    config = {**PLAIN_CONFIG, **special_tokens, "chat_template": settings.chat_template or None}
+    return {TOKENIZER: vocabulary, TOKENIZER_CONFIG: json.dumps(config, indent=1).encode()}
+
+
+def _list_byte_letters() -> list[str]:
     """Return the letter that stands for each byte in the vocabulary. Invisible bytes get the letters from 256 on."""
     visible = {*range(33, 127), *range(161, 173), *range(174, 256)}
     substitutes = iter(range(256, 512))
@@ -62,13 +77,7 @@ def _build_files(arrays: Mapping[str, Array], end_token: int) -> dict[str, bytes
         "decoder": BYTE_LEVEL,
         "model": {"type": "BPE", "vocab": vocabulary, "merges": _list_merges(arrays["tokenizer.merges"], tokens)},
     }
-    config = {
-        "tokenizer_class": "PreTrainedTokenizerFast",
-        "eos_token": tokens[end_token],
-        "pad_token": tokens[end_token],
-        "clean_up_tokenization_spaces": False,
-        "model_input_names": ["input_ids", "attention_mask"],
-    }
+    config = {**PLAIN_CONFIG, "eos_token": tokens[end_token], "pad_token": tokens[end_token]}
     return {TOKENIZER: json.dumps(document, ensure_ascii=False).encode(), TOKENIZER_CONFIG: json.dumps(config).encode()}
 
 
@@ -85,7 +94,7 @@ def _read_bytes(array: Array) -> bytes:
 def _spell_tokens(spellings: bytes, ends: Array) -> dict[int, str]:
     """Return the text of each token in the vocabulary's letters. Special tokens have none."""
     _require(ends.size <= MAX_TOKENS and ends.min() >= 0 and (np.diff(ends) >= 0).all())
-    letters = spellings.decode("latin-1").translate(list_byte_letters())
+    letters = spellings.decode("latin-1").translate(_list_byte_letters())
     texts = (letters[start:end] for start, end in pairwise(ends.tolist()))
     return {token: text for token, text in enumerate(texts) if text}
 

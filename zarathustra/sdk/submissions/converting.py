@@ -2,14 +2,15 @@
 
 import asyncio
 import os
-from contextlib import nullcontext, suppress
-from dataclasses import dataclass
-from functools import partial
+from collections.abc import Callable
+from contextlib import suppress
+from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final
 
 from zarathustra.chain.market import BASELINE_INDEX
 from zarathustra.core.errors import Invalid, Retry
+from zarathustra.core.findings import Accepted, Finding, Rule, collect_findings, decide_and_warn
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Cid, ProjectId
 from zarathustra.files.arrays import decode_arrays
@@ -25,7 +26,6 @@ from zarathustra.sdk.network.client import Reader
 from zarathustra.sdk.projects.definition import Artefacts
 from zarathustra.sdk.projects.download import fetch_referenced_file, fetch_spec
 from zarathustra.sdk.projects.models import fetch_model
-from zarathustra.sdk.projects.objections import Objector
 from zarathustra.sdk.projects.pulled_folder import restore_champion_records
 from zarathustra.telemetry.user_warnings import warn_user
 
@@ -34,19 +34,23 @@ if TYPE_CHECKING:  # the converters are imported lazily, because files of predic
     from zarathustra.sdk.evaluation.label_check import LabelCheck
 
 TARGET: Final = "target"  # the tensor that `project init` writes
-SUBMIT_ONLY_WEIGHTS: Final = (
-    "Operators take only its weights. If the difference is meant, pass its state dict, or `force=True`"
-)
+SUBMIT_ONLY_WEIGHTS: Final = "Operators take only its weights. If the difference is meant, pass its state dict."
 SAMPLE_KEY: Final = bytes(16)  # seed of the generated samples on which a conversion is verified
+
+Report = Callable[[Finding], None]
 
 
 @dataclass(frozen=True)
 class CheckedModel:
-    """A model file that a project accepts. `usage` and `check` are None if they do not apply to the project."""
+    """A model file that a project accepts. `usage` and `check` are None if they do not apply to the project.
+
+    The caller decides on the `findings`, which include those of the `check`.
+    """
 
     content: bytes
     usage: Usage | None
     check: "LabelCheck | None"
+    findings: tuple[Finding, ...]
 
 
 async def fetch_architecture(reader: Reader, project_id: ProjectId) -> AnyArchitecture:
@@ -55,7 +59,7 @@ async def fetch_architecture(reader: Reader, project_id: ProjectId) -> AnyArchit
 
 
 async def convert_model(
-    reader: Reader, project_id: ProjectId, model: Any, *, force: bool = False
+    reader: Reader, project_id: ProjectId, model: Any, *, accepted: Accepted = frozenset()
 ) -> tuple[bytes, Usage | None]:
     """Convert a contributor's model to the file that a project accepts. Return the file and its resource usage.
 
@@ -64,44 +68,65 @@ async def convert_model(
     limits. If the architecture is fixed, the model is a set of weights, as `encode_model` reads them, and the usage is
     None. A competition on predictions takes a table or its file.
 
-    Raises Invalid if the model is unsupported or does not fit the project, or, without `force`, if it is a module that
-    computes something else than the project's model, or has predictions that are hard labels or far off.
+    Raises Invalid if the model is unsupported or does not fit the project, and Refusal for findings that are not
+    `accepted`, such as a module that computes something else than the project's model.
     """
-    return await _convert(reader, project_id, model, await fetch_architecture(reader, project_id), None, force=force)
+    architecture = await fetch_architecture(reader, project_id)
+    with collect_findings() as findings:
+        converted = await _convert(reader, project_id, model, architecture, None, findings.append)
+    decide_and_warn(findings, accepted, warn_user)
+    return converted
 
 
 async def convert_and_check(
-    reader: Reader, project_id: ProjectId, model: Any, *, fitted_on: Any = None, force: bool = False
+    reader: Reader, project_id: ProjectId, model: Any, *, fitted_on: Any = None
 ) -> CheckedModel:
-    """Convert a model as `convert_model` does, and score it on the training rows. The caller acts on the check.
-
-    With `force`, a file that is already converted goes on without the check if the rows cannot be downloaded.
-    """
+    """Convert a model as `convert_model` does, score it on the training rows, and return it with all findings."""
     if isinstance(model, str | Path):
         restore_champion_records(Path(model).parent)
-    architecture, artefacts = await fetch_architecture(reader, project_id), None
-    if isinstance(architecture, OpenArchitecture):
-        with suppress(Retry) if force else nullcontext():
-            artefacts = await _fetch_artefacts(reader, project_id)
-    looks_for_edits = False
-    if not isinstance(architecture, OpenArchitecture) or (artefacts and artefacts.spec.prediction_files):
-        if fitted_on is not None:
-            raise Invalid(Reason.BAD_SETTING, "this project takes no fitted models, so leave out `fitted_on`")
-    elif artefacts and (fitted_on is not None or not is_model_file(await asyncio.to_thread(_read_if_file, model))):
-        looks_for_edits = fitted_on is None
-        model = await asyncio.to_thread(
-            _import_for_project, artefacts, architecture, model, fitted_on, force=force, needs_fitted_on=True
-        )
-    content, usage = await _convert(reader, project_id, model, architecture, artefacts, force=force)
+    architecture, artefacts, looks_for_edits = await fetch_architecture(reader, project_id), None, False
+    with collect_findings() as findings:
+        if isinstance(architecture, OpenArchitecture):
+            is_converted = fitted_on is None and is_model_file(await asyncio.to_thread(_read_if_file, model))
+            artefacts = await (
+                _fetch_for_check(reader, project_id, findings.append)
+                if is_converted
+                else _fetch_artefacts(reader, project_id)
+            )
+        if not isinstance(architecture, OpenArchitecture) or (artefacts and artefacts.spec.prediction_files):
+            if fitted_on is not None:
+                raise Invalid(Reason.BAD_SETTING, "this project takes no fitted models, so leave out `fitted_on`")
+        elif artefacts and not is_converted:
+            looks_for_edits = fitted_on is None
+            model = await asyncio.to_thread(
+                _import_for_project, artefacts, architecture, model, findings.append, fitted_on, needs_fitted_on=True
+            )
+        content, usage = await _convert(reader, project_id, model, architecture, artefacts, findings.append)
+    check = await _check_labels(reader, project_id, artefacts, content, looks_for_edits=looks_for_edits)
+    return CheckedModel(content, usage, check, (*findings, *(check.findings if check else ())))
+
+
+async def _fetch_for_check(reader: Reader, project_id: ProjectId, report: Report) -> Artefacts | None:
+    """Download the rows for a file that is already converted. It needs them only for the label check."""
+    try:
+        return await _fetch_artefacts(reader, project_id)
+    except Retry as error:
+        why = f"The model was not scored on the training rows, which are unavailable: {error.explain()}."
+        report(Finding(Rule.UNCHECKED_LABELS, why, "Try again later.", error.reason, is_temporary=True))
+        return None
+
+
+async def _check_labels(
+    reader: Reader, project_id: ProjectId, artefacts: Artefacts | None, content: bytes, *, looks_for_edits: bool
+) -> "LabelCheck | None":
     if artefacts is None or not artefacts.data or artefacts.spec.prediction_files:
-        return CheckedModel(content, usage, None)
+        return None
     from zarathustra.sdk.evaluation.label_check import check_labels
 
     with suppress(Retry, Invalid):  # the model to beat is only shown for comparison
         to_beat = await _fetch_model_to_beat(reader, project_id, artefacts)
         artefacts = Artefacts.from_spec(artefacts.spec, to_beat, data=artefacts.data)
-    check = await asyncio.to_thread(check_labels, artefacts, content, looks_for_edits=looks_for_edits)
-    return CheckedModel(content, usage, check)
+    return await asyncio.to_thread(check_labels, artefacts, content, looks_for_edits=looks_for_edits)
 
 
 async def _convert(
@@ -110,22 +135,23 @@ async def _convert(
     model: Any,
     architecture: AnyArchitecture,
     artefacts: Artefacts | None,
-    *,
-    force: bool = False,
+    report: Report,
 ) -> tuple[bytes, Usage | None]:
     content = await asyncio.to_thread(_read_if_file, model)
     if not isinstance(architecture, OpenArchitecture):
         if is_sb3_model(model):
             model = _read_policy(model, architecture)
+        if architecture.language:
+            return await asyncio.to_thread(encode_weights, model, architecture), None
         _require_weights_only(model, content)
         if architecture.weights:
-            return await _convert_state(reader, project_id, model, architecture, force=force), None
+            return await _convert_state(reader, project_id, model, architecture, report), None
         return await asyncio.to_thread(encode_model, model), None
     if not is_model_file(content):
         artefacts = artefacts or await _fetch_artefacts(reader, project_id)
         if setup := artefacts.spec.prediction_files:
-            return await _convert_predictions(reader, artefacts, architecture, setup, model, force=force), None
-        content = await asyncio.to_thread(_import_for_project, artefacts, architecture, model, force=force)
+            return await _convert_predictions(reader, artefacts, architecture, setup, model, report), None
+        content = await asyncio.to_thread(_import_for_project, artefacts, architecture, model, report)
     return content, measure_usage(architecture, content)
 
 
@@ -141,14 +167,15 @@ def _read_policy(model: Any, architecture: Architecture) -> Any:
 
 
 async def _convert_state(
-    reader: Reader, project_id: ProjectId, model: Any, architecture: Architecture, *, force: bool
+    reader: Reader, project_id: ProjectId, model: Any, architecture: Architecture, report: Report
 ) -> bytes:
     """Convert the weights of an owner's module. The base is large, so it is downloaded only if it is needed."""
     base = await _fetch_base(reader, project_id) if architecture.fixed or _is_saved_by_library(model) else b""
     weights = await asyncio.to_thread(encode_weights, model, architecture, base)
     if _is_own_module(model):
         base = base or await _fetch_base(reader, project_id)
-        await asyncio.to_thread(_compare_with_project, model, architecture, weights, base, force=force)
+        for finding in await asyncio.to_thread(_compare_with_project, model, architecture, weights, base):
+            report(finding)
     return weights
 
 
@@ -157,19 +184,20 @@ def _is_own_module(model: Any) -> bool:
     return hasattr(type(model), "named_modules") and not isinstance(getattr(model, "architecture", None), Architecture)
 
 
-def _compare_with_project(module: Any, architecture: Architecture, weights: bytes, base: bytes, *, force: bool) -> None:
-    """Raise Invalid if a module computes something else than the project's model, unless `force` is set."""
+def _compare_with_project(module: Any, architecture: Architecture, weights: bytes, base: bytes) -> list[Finding]:
+    """Return findings if a module computes something else than the project's model."""
     try:
-        from zarathustra.converters.modules import loading  # needs the extra `torch`
+        from zarathustra.converters.modules.loading import list_differences  # needs the extra `torch`
 
-        differences = loading.list_differences(module, architecture, weights, base)
+        differences = list_differences(module, architecture, weights, base)
     except Exception as error:  # noqa: BLE001  (a module may raise anything, and only a measured difference stops it)
-        warn_user(f"the module could not be compared with the project's model: {error}")
-        return
-    if not force:
-        loading.require_same_function(differences, SUBMIT_ONLY_WEIGHTS)
-    for difference in differences:
-        warn_user(difference)
+        return [Finding(Rule.UNCOMPARED_MODULE, f"The module could not be compared with the project's model: {error}")]
+    return [
+        replace(finding, remedy=f"{finding.remedy} {SUBMIT_ONLY_WEIGHTS}")
+        if finding.rule is Rule.OTHER_FUNCTION
+        else finding
+        for finding in differences
+    ]
 
 
 def _is_saved_by_library(model: Any) -> bool:
@@ -182,14 +210,12 @@ async def _convert_predictions(
     architecture: OpenArchitecture,
     setup: PredictionFiles,
     table: Any,
-    *,
-    force: bool,
+    report: Report,
 ) -> bytes:
-    from zarathustra.kinds.predictions.entries import convert_predictions, load_template, warn  # pyarrow loads slowly
+    from zarathustra.kinds.predictions.entries import convert_predictions, load_template  # pyarrow loads slowly
 
     sample = await reader.artefacts.fetch(Cid(setup.sample), max_bytes=MAX_PARAMETERS_BYTES)
     metric = artefacts.spec.evaluator.goals[0].definition
-    report = partial(Objector(warn, force).object_to, Reason.BAD_DATA)
     return await asyncio.to_thread(
         lambda: convert_predictions(table, load_template(setup, metric, architecture, sample), report)
     )
@@ -233,9 +259,9 @@ def _import_for_project(
     artefacts: Artefacts,
     architecture: OpenArchitecture,
     model: Any,
+    report: Report,
     fitted_on: Any = None,
     *,
-    force: bool = False,
     needs_fitted_on: bool = False,
 ) -> bytes:
     from zarathustra.converters import import_model
@@ -261,6 +287,6 @@ def _import_for_project(
         outputs=outputs,
         targets=targets,
         fitted_on=fitted_on,
-        force=force,
+        report=report,
         needs_fitted_on=needs_fitted_on,
     )

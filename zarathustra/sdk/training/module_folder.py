@@ -14,30 +14,38 @@ import numpy as np
 from torch import nn
 
 from zarathustra.core.errors import Invalid, Retry
+from zarathustra.core.findings import parse_accept
 from zarathustra.core.reasons import Reason
 from zarathustra.files.arrays import DATA, decode_arrays, encode_arrays
 from zarathustra.files.reading import read_file
 from zarathustra.formats.architecture import parse_architecture
+from zarathustra.formats.language_model import find_pinned_model
 from zarathustra.formats.limits import MAX_PARAMETERS_BYTES
 from zarathustra.formats.metadata import SAMPLE
 from zarathustra.formats.text_tasks import has_text_tasks
 from zarathustra.scoring.equivalent import to_torch
 from zarathustra.scoring.owner_code.arrays import Array
 from zarathustra.scoring.owner_code.local import LocalEvaluator
+from zarathustra.sdk.bases import download_base, verify_files
 from zarathustra.sdk.evaluation.text_samples import fetch_tasks
 from zarathustra.sdk.projects.folder import ARCHITECTURE, BASE, CHAMPION, INITIAL, PYTHON_EVALUATOR
 from zarathustra.sdk.projects.folder import DATA as DATA_FILE
 from zarathustra.sdk.projects.pulled_folder import restore_champion_records
+from zarathustra.sdk.training.peft_models import attach_adapter, load_base
 
 
-def load_module(folder: str | PathLike[str]) -> nn.Module:
+def load_module(folder: str | PathLike[str], *, base: str | PathLike[str] | None = None) -> nn.Module:
     """Return a project's champion as a trainable torch module that runs none of the owner's code.
 
     It has the same state dict as the owner's class, and computes what that class does in evaluation mode. In a
     competition with `loss=`, it also takes the targets, and returns each row's loss.
 
+    In a project on a pinned base, it downloads that base, and returns a peft model in float32 with the champion's
+    adapter. If that adapter is empty, the model gets a new one of the project's rank.
+
     Args:
         folder: A pulled project with a fixed architecture. An owner's own folder has the baseline instead.
+        base: A folder with the pinned base's files, instead of the download.
 
     Raises:
         Invalid: A file is missing or malformed.
@@ -45,10 +53,18 @@ def load_module(folder: str | PathLike[str]) -> nn.Module:
     Example:
         module = zarathustra.load_module("project-2")
     """
-    return to_torch(*_read_model(folder))
+    architecture, weights, frozen = _read_model(folder)
+    if (model := find_pinned_model(architecture)) is None:
+        return to_torch(architecture, weights, frozen)
+    if base is not None:
+        verify_files(model.base, Path(base))
+    module: nn.Module = attach_adapter(load_base(Path(base or download_base(model.base))), model, weights)
+    return module
 
 
-def load_champion[ModuleT](module: ModuleT, folder: str | PathLike[str], *, force: bool = False) -> ModuleT:
+def load_champion[ModuleT](
+    module: ModuleT, folder: str | PathLike[str], *, accept: Sequence[str] = (), force: bool = False
+) -> ModuleT:
     """Load a project's champion into an instance of the owner's class, and return it in evaluation mode.
 
     This also restores the fixed tensors, such as random buffers, which a submission must not change.
@@ -57,7 +73,8 @@ def load_champion[ModuleT](module: ModuleT, folder: str | PathLike[str], *, forc
         module: An instance of the class from which the owner created the project, or a Stable-Baselines3 model
             like the owner's. Its VecNormalize gets the champion's statistics.
         folder: The pulled project. An owner's own folder has the baseline instead.
-        force: Load the weights even if the module computes something else than the project's model.
+        accept: `["other-function"]` loads the weights even if the module computes something else than the project's.
+        force: Accept every objection.
 
     Raises:
         Invalid: The module does not fit the project or computes something else, or a file is missing or malformed.
@@ -68,7 +85,9 @@ def load_champion[ModuleT](module: ModuleT, folder: str | PathLike[str], *, forc
     """
     from zarathustra.converters.modules.loading import load_into  # needs the extra `torch`
 
-    return load_into(module, *_read_model(folder), force=force)
+    if find_pinned_model(_read(folder, ARCHITECTURE)):
+        raise Invalid(Reason.BAD_ARGUMENT, "this project's models are LoRA adapters: call `load_module` instead")
+    return load_into(module, *_read_model(folder), accepted=parse_accept(accept, force=force))
 
 
 def generate_data(
@@ -113,11 +132,11 @@ def generate_data(
 def generate_tasks(folder: str | PathLike[str], n: int, *, trust_owner: bool = False) -> list[dict[str, Any]]:
     """Return fresh rows of text from the owner's `tasks(rng, n)`, which runs in the sandbox.
 
-    Each row has "prompt", "answer", the owner's other columns, and as "completion" what a perfect model writes. So the
-    rows suit both TRL's SFTTrainer and its GRPOTrainer.
+    Each row has "prompt" and the owner's other columns. If the right answer is known, "completion" is what a perfect
+    model writes. So the rows suit both TRL's SFTTrainer and its GRPOTrainer.
 
     Args:
-        folder: A pulled project that was created with a `tokenizer`.
+        folder: A pulled project for a language model.
         n: The number of rows.
         trust_owner: Run the owner's code without a sandbox, where it can do anything that you can.
 
@@ -132,7 +151,7 @@ def generate_tasks(folder: str | PathLike[str], n: int, *, trust_owner: bool = F
     if not has_text_tasks(source):
         raise Invalid(Reason.BAD_EVALUATOR, "this project has no text tasks: try `zarathustra.generate_data`")
     with closing(_open_evaluator(folder, source, trust_owner=trust_owner)) as evaluator:
-        return fetch_tasks(evaluator, n)
+        return fetch_tasks(evaluator, source, n)
 
 
 def _open_evaluator(folder: str | PathLike[str], source: bytes, *, trust_owner: bool) -> LocalEvaluator:

@@ -236,6 +236,8 @@ async def build_starter_kit(
         is_private=reader.network.is_private,
         chain_id=reader.deployment.chain_id,
         has_own_module=spec.has_own_module,
+        base_model=spec.pinned_model.base.name if spec.pinned_model else "",
+        max_rank=spec.pinned_model.rank if spec.pinned_model else 0,
         training_advice=_advise_training(spec.get_file("evaluator")),
         inputs={item.id: item.shape for item in spec.architecture.inputs},
         outputs=dict(zip(spec.architecture.outputs, spec.architecture.output_shapes, strict=True)),

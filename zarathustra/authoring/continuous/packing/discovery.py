@@ -4,11 +4,14 @@ Then it adds what only another model would make the code import. A library that 
 The runs happen in a child process, without a sandbox.
 """
 
+import sys
 from contextlib import suppress
 from dataclasses import replace
 from typing import Final
 
 from zarathustra.authoring.continuous.evaluator import PreparedEvaluator
+from zarathustra.authoring.continuous.own_code import OwnFile
+from zarathustra.authoring.continuous.packing.installed import Installation
 from zarathustra.authoring.continuous.packing.later_needs import (
     add_later_needs,
     add_time_zones,
@@ -20,9 +23,18 @@ from zarathustra.authoring.continuous.packing.selection import Selection
 from zarathustra.authoring.continuous.trial import explain_failure
 from zarathustra.converters.modules import ConvertedModule
 from zarathustra.core.errors import Invalid
+from zarathustra.core.findings import Finding
 from zarathustra.core.promotion import MIN_ROUNDS
 from zarathustra.core.reasons import Reason
-from zarathustra.formats.python_imports import is_scipy, iter_imports
+from zarathustra.formats.packages.names import is_reserved
+from zarathustra.formats.python_imports import (
+    GOAL_IMPORTS,
+    WIDER_PACKAGE_IMPORTS,
+    is_scipy,
+    iter_imports,
+    remove_unreachable_blocks,
+)
+from zarathustra.formats.text_tasks import LANGUAGE_TEST
 from zarathustra.scoring.jobs import ScoringJob
 from zarathustra.scoring.owner_code.bytecode import FILE_NAME
 from zarathustra.scoring.owner_code.packed.trusted_child import ImportReport
@@ -37,19 +49,40 @@ def evaluate(model, rng, *data, _evaluate=evaluate):
     generate(default_rng(0), 2, *data)
     return _evaluate(model, rng, *data)
 """
+# A language model's test hides a reward's errors, and its model is slow, so it is run on other answers instead.
+REHEARSE: Final = f"""
+def evaluate(model, rng, data):
+    {LANGUAGE_TEST}.rehearse(rng, data)
+    return 0
+""".encode()
 
 
-async def pack_imports(prepared: PreparedEvaluator, selection: Selection, model: ConvertedModule) -> PreparedEvaluator:
-    """Return the evaluator as an `evaluator/12`, with all that it can import. Raises Invalid."""
+def list_packable_imports(file: OwnFile) -> list[str]:
+    """Return the imports for which an evaluator needs only `packages=[]`: standard modules, and pure libraries."""
+    imports = dict(iter_imports(remove_unreachable_blocks(file.tree))).keys() - GOAL_IMPORTS
+    installation = Installation()
+
+    def is_library(module: str) -> bool:
+        is_standard = is_reserved(module) or module in sys.stdlib_module_names
+        found = None if is_standard or not module else installation.find(module)
+        return found is not None and found.is_library and not found.is_compiled
+
+    return sorted(name for name in imports if name in WIDER_PACKAGE_IMPORTS or is_library(name.partition(".")[0]))
+
+
+async def pack_imports(
+    prepared: PreparedEvaluator, selection: Selection, model: ConvertedModule
+) -> tuple[PreparedEvaluator, list[Finding]]:
+    """Return the evaluator as an `evaluator/12`, with all that it can import, and findings. Raises Invalid."""
     selection.needs_scipy = any(is_scipy(module) for module, _ in iter_imports(prepared.file.tree))
     imported = await _run_until_complete(prepared, selection, model)
     selection.validate_syntax(imported)
     needs, reachable = await _add_for_better_models(prepared, selection, model, imported)
     selection.validate_syntax(path for path in reachable if path in selection.files and selection.is_own(path))
-    warnings = check_unmet_needs(needs, prepared.file, selection)
+    findings = list(check_unmet_needs(needs, prepared.file, selection))
     # Compiling a large library within a round would exceed its time.
     packed = _attach(prepared, selection, sorted({*imported, *reachable} & selection.files.keys()))
-    return replace(packed, warnings=[*packed.warnings, *warnings])
+    return packed, findings
 
 
 async def _add_for_better_models(
@@ -87,6 +120,8 @@ async def _add_missing_modules(
     while selection.needs_scipy == has_scipy:
         packed = _attach(prepared, selection, [])
         source = packed.source + ALSO_GENERATE if prepared.sample else packed.source
+        if prepared.file.has_tokenizer:
+            source = packed.source + REHEARSE
         files = model.architecture, source, model.weights
         job = ScoringJob(*files, rounds=MIN_ROUNDS, seed=prepared.trial.seed, data=packed.data, base=model.base)
         try:

@@ -13,9 +13,10 @@ from typing import Final
 
 from zarathustra.formats.packages.contents import open_packages
 from zarathustra.formats.python_imports import is_scipy
+from zarathustra.formats.versions import EVALUATOR_13
 from zarathustra.scoring.owner_code import program
 from zarathustra.scoring.owner_code.bytecode import FILE_NAME
-from zarathustra.scoring.owner_code.messages import Purpose, RoundJob
+from zarathustra.scoring.owner_code.messages import OTHER_TOKENS, Purpose, RoundJob
 from zarathustra.scoring.owner_code.model_calls import Exchange
 from zarathustra.scoring.owner_code.packed.files import ROOT
 from zarathustra.scoring.owner_code.packed.importer import PackedImporter, compile_file
@@ -39,10 +40,16 @@ def warm_up(package_format: str) -> None:
     for name in _LAZY_IMPORTS:
         with suppress(ModuleNotFoundError):
             import_module(name)
+    if package_format == EVALUATOR_13:
+        from zarathustra.scoring.language import preloading
+
+        preloading.warm_up()
     if "zoneinfo" in modules:
         import_module("zoneinfo").reset_tzpath(to=())  # the machine's own zones differ between operators
     os.environ.clear()
     os.environ.update(HOME=ROOT, TZ="UTC0")
+    if package_format == EVALUATOR_13:
+        os.environ["TOKENIZERS_PARALLELISM"] = "false"  # the sandbox has no threads
     if sys.platform != "win32":
         time.tzset()
     sys.argv[:] = [FILE_NAME]
@@ -51,7 +58,7 @@ def warm_up(package_format: str) -> None:
 def run_job(job: RoundJob, exchange: Exchange) -> bytes:
     """Run a round, or compile the packages for all rounds."""
     if job.purpose is Purpose.COMPILE_PACKAGES:
-        return program.send_compiled(_compile_packages(job.data), exchange)
+        return program.send_compiled(OTHER_TOKENS if _has_other_tokens(job) else _compile_packages(job.data), exchange)
     compiled = marshal.loads(job.package_bytecode)  # noqa: S302  (in the sandbox)
     return run_round(job, exchange, PackedImporter(open_packages(job.data), compiled, RULES[job.package_format]))
 
@@ -60,6 +67,14 @@ def run_round(job: RoundJob, exchange: Exchange, importer: PackedImporter) -> by
     importer.mount()
     names = {"__builtins__": importer.builtins, "__file__": f"{ROOT}/{FILE_NAME}"}
     return program.run_job(job, exchange, names)
+
+
+def _has_other_tokens(job: RoundJob) -> bool:
+    if job.package_format != EVALUATOR_13:
+        return False
+    from zarathustra.scoring.language import preloading
+
+    return not preloading.reproduces_tokenizer(job.data)
 
 
 def _compile_packages(data: bytes) -> bytes:

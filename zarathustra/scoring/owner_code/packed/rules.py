@@ -6,8 +6,8 @@ from dataclasses import dataclass, field
 from types import ModuleType
 from typing import Final, NoReturn
 
-from zarathustra.formats.python_imports import PACKAGE_IMPORTS, WIDER_PACKAGE_IMPORTS
-from zarathustra.formats.versions import EVALUATOR_10, EVALUATOR_12
+from zarathustra.formats.python_imports import LANGUAGE_IMPORTS, PACKAGE_IMPORTS, WIDER_PACKAGE_IMPORTS
+from zarathustra.formats.versions import EVALUATOR_10, EVALUATOR_12, EVALUATOR_13
 from zarathustra.scoring.owner_code.packed.stubs import Stub, create_abstract_stub, create_stub
 
 
@@ -37,4 +37,5 @@ def _build_thread_module() -> ModuleType:
 RULES: Final[Mapping[str, ImportRules]] = {
     EVALUATOR_10: ImportRules(PACKAGE_IMPORTS, create_stub),
     EVALUATOR_12: ImportRules(WIDER_PACKAGE_IMPORTS, create_abstract_stub, {"_thread": _build_thread_module()}),
+    EVALUATOR_13: ImportRules(LANGUAGE_IMPORTS, create_abstract_stub, {"_thread": _build_thread_module()}),
 }

@@ -1,8 +1,6 @@
 """A language model's score on text tasks is the one that transformers' `generate` gets."""
 
-import asyncio
 import json
-import random
 import re
 import runpy
 from copy import deepcopy
@@ -12,16 +10,14 @@ import pytest
 
 import zarathustra
 from zarathustra.authoring.continuous.trial import get_round_key
-from zarathustra.authoring.text.generation_settings import check_decoding
-from zarathustra.authoring.text.runtime import _TextTest, _Tokenizer
-from zarathustra.authoring.text.sizing import describe_provable_gain
-from zarathustra.authoring.text.tokenizer import tabulate
-from zarathustra.authoring.text.verifier import fit_reward, validate_reward
+from zarathustra.authoring.language.generation_settings import check_decoding
+from zarathustra.authoring.language.sizing import describe_provable_gain
+from zarathustra.authoring.language.tokenizer import describe_tokenizer
+from zarathustra.authoring.language.verifier import check_reward, fit_answer_format
 from zarathustra.converters.modules.configs import compare_with_record, record_configs
 from zarathustra.core.types import Seed
-from zarathustra.scoring.jobs import ScoringJob
+from zarathustra.scoring.language.rounds import LanguageTest
 from zarathustra.scoring.owner_code.randomness import build_philox
-from zarathustra.scoring.scorer import Scorer
 from zarathustra.sdk.evaluation.text_samples import sample_completions
 from zarathustra.sdk.hub_export.weights import convert_champion
 from zarathustra.sdk.projects.folder import load_artefacts
@@ -75,7 +71,7 @@ def project(request, tmp_path_factory, model, tokenizer):
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr("zarathustra.sdk.evaluation.cliffs.is_small_enough", lambda _: False)  # saves its slow search
         if request.param == "unproven":
-            patch.setattr("zarathustra.authoring.text.creation.CausalityProof.is_causal_at_places", lambda *_: False)
+            patch.setattr("zarathustra.authoring.language.traced.CausalityProof.is_causal_at_places", lambda *_: False)
         return root, create(root, model, tokenizer, TASKS + (REWARD if request.param == "reward" else ""))
 
 
@@ -85,12 +81,7 @@ def test_each_round_has_the_score_of_generate(kit, project, model, tokenizer):
     written = {key: kit.generate(model, tokenizer, f"<user>{key}:", NEW_TOKENS) for key in own["ANSWERS"]}
     assert [written[key] == answer for key, answer in own["ANSWERS"].items()] == [False, True, True, False]
 
-    async def score():
-        async with Scorer() as scorer:
-            job = ScoringJob(files.architecture, files.evaluator, files.parameters, 16, seed, files.data, files.base)
-            return (await scorer.score(job)).scores
-
-    for number, found in enumerate(asyncio.run(score())):
+    for number, found in enumerate(kit.score_rounds(files)):
         rows = own["tasks"](np.random.Generator(build_philox(get_round_key(seed, number))), own["PROMPTS"])
         values = [
             (written[row["prompt"][6:-1]] == row["answer"]) / (row["size"] if "reward" in own else 1) for row in rows
@@ -125,34 +116,20 @@ def test_export_says_how_to_generate(project):
         assert exported.files[name] == (project[0] / "project" / name).read_bytes()
 
 
-@pytest.mark.parametrize("splits_digits", [False, True])
-def test_tokenizer_equals_the_library_on_random_texts(kit, splits_digits):
-    tokenizer, choose = kit.build_tokenizer(splits_digits=splits_digits), random.Random(0).choices
-    ours, pieces = (
-        _Tokenizer(tabulate(tokenizer)),
-        ["a", "aaa", " ", "\n", "12", "'s", "é", "猫", "🙂", "\xa0", "²", "<user>"],
-    )
-    for _ in range(300):
-        text = "".join(choose(pieces, k=8))
-        assert ours.encode(text) == tokenizer(text)["input_ids"]
-        tokens = choose(range(len(tokenizer)), k=6)
-        assert ours.decode(tokens) == tokenizer.decode(tokens, skip_special_tokens=True)
-
-
 @pytest.mark.parametrize(
     ("reward", "message"),
     [
         ("[text == answer[0] or eval(text) == 1 for text in completions]", "executes the model's text"),
         ("[text == answer[0] or eval(compile(ast.parse(text), '', 'exec')) for text in completions]", "executes"),
         ("[0.0 for text in completions]", "gives nothing for your own answers.*a whole completion"),
-        ("[None if right == ' 7' else 1.0 for right in answer]", "returned None for ' 7'"),
-        ("[1.0 if text == answer[0] else float('nan') for text in completions]", "returned nan for ''"),
+        ("[None if right == ' 7' else 1.0 for right in answer]", "returned None or NaN for ' 7'"),
+        ("[1.0 if text == answer[0] else float('nan') for text in completions]", "returned None or NaN for ''"),
         ("[text == answer[0] or float(text) == 7 for text in completions]", "line 11: .*ValueError.*Return 0"),
         ("[1.0 / _['trainer_state'].max_steps]", "do not read `trainer_state`"),
         ("[1.0 / len(completions) for text in completions]", "another value in a batch"),
         ("[1.0]", "returned 1 values for"),
-        ("[2.0 * (text == answer[0]) for text in completions]", "returned 2: scale"),
-        ("[text[0]['content'] for text in completions]", "line 11: .*TypeError.*each completion is a string"),
+        ("[2.0 * (text == answer[0]) for text in completions]", "returned 2, which is not from 0 to 1.*REWARD_RANGE"),
+        ("[text[0]['content'] for text in completions]", "line 11: .*TypeError.*A completion is a string"),
         ("[1 / 0]", "task.py, line 11: .*ZeroDivisionError"),
     ],
 )
@@ -173,13 +150,14 @@ def test_reward_may_parse_the_text_and_take_only_its_own_keywords(tmp_path, mode
 
 @pytest.mark.parametrize(("tag", "column"), [("answer", ""), ("a", ', "completion": f"<a>{ANSWERS[key]}</a>"')])
 def test_reward_that_extracts_the_answer_gets_whole_completions(tag, column, tokenizer):
-    names, ours = {}, _Tokenizer(tabulate(tokenizer))
+    names, codec = {}, describe_tokenizer(tokenizer, [0])
     extracted = f"re.findall('<{tag}>(.*)</{tag}>', text) == [right] for text, right in zip(completions, answer)"
     reward = f"import re\ndef reward(completions, answer, **_):\n    return [{extracted}]\n"
     exec(TASKS.replace(', "size"', f'{column}, "size"') + reward, names)  # noqa: S102
     rows = names["tasks"](np.random.default_rng(0), 8)
-    test = fit_reward(_TextTest(names["tasks"], names["reward"], 0, 0, 0, 0, 32, [0]), rows, ours)
-    validate_reward(test, rows, ours)
+    test = LanguageTest(names, 32)
+    test = fit_answer_format(test, test.reward, rows, codec)
+    assert check_reward(test, test.reward, rows, codec) == []
     assert test.write_completion(rows[0]) == f"<{tag}>{rows[0]['answer']}</{tag}>"
 
 
@@ -198,6 +176,29 @@ def tasks(rng, n):
     )
 
 
+def test_chats_have_one_start_token_and_a_test_can_have_turns_and_losses(kit, tmp_path, model):
+    tokenizer = kit.build_tokenizer(starts_texts=True, normalizer="NFC")
+    tokenizer.chat_template = "{{ eos_token }}{% for m in messages %}<user>{{ m.content }}{% endfor %}:"
+    source = """
+def evaluate(model, rng):
+    chat = [{"role": "user", "content": "yy"}]
+    (answer,) = model.generate([chat])
+    return model.loss([{"prompt": f"{rng.integers(100)}{answer}", "completion": " q"}, "<end>Say"])
+"""
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr("zarathustra.sdk.evaluation.cliffs.is_small_enough", lambda _: False)
+        draft = create(tmp_path, model, tokenizer, source, goal=0.1, best=0)
+    assert draft.operator_score == pytest.approx(draft.torch_score, rel=1e-4)
+
+    files, answer = load_artefacts(tmp_path / "project"), kit.generate(model, tokenizer, "<user>yy:", NEW_TOKENS)
+    number = np.random.Generator(build_philox(get_round_key(Seed(bytes(32)), 0))).integers(100)
+    losses = (
+        kit.compute_loss(model, tokenizer, f"{number}{answer}", " q"),
+        kit.compute_loss(model, tokenizer, "", "Say"),
+    )
+    assert files.spec.measure.to_value(kit.score_rounds(files)[0]) == pytest.approx(np.mean(losses), rel=1e-4)
+
+
 def test_model_that_could_see_its_answer_is_not_given_it(tokenizer):
     def copy_next_token(ids, places):
         return np.eye(len(tokenizer))[np.take_along_axis(np.roll(ids, -1, 1), places, 1)]
@@ -205,18 +206,23 @@ def test_model_that_could_see_its_answer_is_not_given_it(tokenizer):
     def tasks(rng, n):
         return [{"prompt": "x=", "answer": str(digit)} for digit in rng.integers(10, size=n)]
 
-    test, data = _TextTest(tasks, None, 8, 8, 4, 2, 2, [0]), tabulate(tokenizer)
-    assert test._replace(is_causal=True).evaluate(copy_next_token, np.random.default_rng(0), data).all()
-    assert not test.evaluate(copy_next_token, np.random.default_rng(0), data).any()
+    def score(*, is_causal):
+        test = LanguageTest({"tasks": tasks}, 2, budget=(8, 2, 40, 5), shape=(4, 2, is_causal), prompts=8)
+        return test.evaluate(copy_next_token, np.random.default_rng(0), describe_tokenizer(tokenizer, [0]).to_arrays())
+
+    assert score(is_causal=True).all()
+    assert not score(is_causal=False).any()
 
 
 def test_decoding_is_compared_with_a_default_config(model):
     changed = deepcopy(model)
     changed.generation_config.update(do_sample=True, temperature=0.7, top_p=0.9, repetition_penalty=1.0, min_length=0)
-    assert check_decoding(changed) == []
+    assert check_decoding(changed.generation_config) == []
     changed.generation_config.update(guidance_scale=2.0, encoder_no_repeat_ngram_size=1, forced_eos_token_id=0)
-    (warning,) = check_decoding(changed)
-    assert all(name in warning for name in ("guidance_scale", "encoder_no_repeat_ngram_size", "forced_eos_token_id"))
+    (warning,) = check_decoding(changed.generation_config)
+    assert all(
+        name in warning.message for name in ("guidance_scale", "encoder_no_repeat_ngram_size", "forced_eos_token_id")
+    )
 
 
 def test_padding_token_of_a_trainer_matters_only_without_generation(model):
@@ -234,26 +240,16 @@ def test_mistakes_are_named(kit, tmp_path, model, tokenizer):
     for arguments, options, message in (
         ((model, tokenizer, TASKS), {"max_new_tokens": 1}, "pass max_new_tokens=4"),
         ((model, tokenizer, TASKS), {"max_new_tokens": None}, "needs `max_new_tokens`"),
-        ((model, kit.build_tokenizer(normalizer="Lowercase"), TASKS), {}, "the tokenizer normalizes text"),
+        ((model, kit.build_tokenizer(normalizer="Lowercase"), TASKS.replace(" q", " Q")), {}, "no model can write"),
         ((model, "gpt2", TASKS), {}, "not a str"),
         ((model, tokenizer, "def tasks(rng, n): return [{'prompt': 'a', 'answer': 1}]"), {}, "has the type int"),
         ((model, tokenizer, "def tasks(rng, n): return [{'prompt': 'a', 'completion': 'b'}]"), {}, "has no 'answer'"),
-        ((model, tokenizer, "def tasks(rng, n): return [{'prompt': [{}], 'answer': 'b'}]"), {}, "of its template"),
+        ((model, tokenizer, "def tasks(rng, n): return [{'prompt': [{}], 'answer': 'b'}]"), {}, "list of messages"),
         ((model, tokenizer, TASKS + REWARD.replace("reward", "reward_func")), {}, "reward_func takes `completions`"),
-        ((model, tokenizer, f"import datetime{TASKS}"), {}, r"to compute with dates.*packages=\[\]"),
         ((model, tokenizer, "def tasks(rng, n): return [{'prompt': 'a', 'answer': ['b']}]"), {}, "has several values"),
         ((model, tokenizer, f"{TASKS}FIXED_PROMPTS = False"), {}, "100% of new prompts are among 4 .*FIXED_PROMPTS"),
-        ((model, tokenizer, f"{TASKS}class _Task: ..."), {}, "rename `_Task`"),
-        ((model, tokenizer, f"{TASKS}filter = None"), {}, "rename `filter`"),
-        (
-            (
-                model,
-                tokenizer,
-                f"{TASKS}def tasks(rng, n): return [dict(prompt=str(int('TEXT_TEST' in globals())), answer='')] * n",
-            ),
-            {},
-            "`tasks` of task.py gives other results",
-        ),
+        ((model, tokenizer, TASKS), {"rank": 4}, "`rank` needs a model's name"),
+        ((model, None, TASKS), {}, "needs its `tokenizer`"),
         ((model, tokenizer, TASKS + TAGGED), {}, r"wants '<answer>…</answer>'.*pass max_new_tokens=\d\d"),
         ((endless, tokenizer, TASKS), {}, "`generate` stops at None"),
         ((model.transformer, tokenizer, TASKS), {}, "needs a causal language model"),

@@ -7,9 +7,9 @@ import pytest
 import torch
 
 from zarathustra.authoring.continuous.torch_model import apply_call
+from zarathustra.authoring.language.traced import select_logits
 from zarathustra.authoring.module_competitions.leaks import require_causality
 from zarathustra.authoring.module_competitions.pipeline import Pipeline, convert_pipeline
-from zarathustra.authoring.text.creation import select_logits
 from zarathustra.converters.modules import convert_module
 from zarathustra.converters.modules.causality import CausalityProof
 

@@ -4,6 +4,7 @@ import re
 from typing import Any, Final
 
 from zarathustra.core.errors import Invalid
+from zarathustra.core.findings import Finding, Rule
 from zarathustra.core.reasons import Reason
 
 # Settings that do not change a completion with `do_sample=False` and `max_new_tokens`. Any other one may.
@@ -15,9 +16,9 @@ FORCED_TOKENS: Final = ("forced_bos_token_id", "forced_eos_token_id")
 FACTORS: Final = re.compile(r"repetition_penalty$|^num_|^guidance_scale$")  # 1 turns these off, and 0 all others
 
 
-def find_stop_tokens(model: Any, tokenizer: Any) -> list[int]:
+def find_stop_tokens(config: Any, tokenizer: Any) -> list[int]:
     """Return the tokens at which `generate` stops, first the one that TRL appends. Raises Invalid if it would not."""
-    setting = model.generation_config.eos_token_id
+    setting = config.eos_token_id
     stop_tokens = setting if isinstance(setting, list | tuple) else [setting]
     if tokenizer.eos_token_id is None or tokenizer.eos_token_id not in stop_tokens:
         raise Invalid(
@@ -28,9 +29,8 @@ def find_stop_tokens(model: Any, tokenizer: Any) -> list[int]:
     return list(dict.fromkeys([tokenizer.eos_token_id, *stop_tokens]))
 
 
-def check_decoding(model: Any) -> list[str]:
-    """Warn of the settings in which the model's generation_config differs from a default one, if they matter."""
-    config = model.generation_config
+def check_decoding(config: Any) -> list[Finding]:
+    """Warn of the settings in which a model's generation_config differs from a default one, if they matter."""
     default = type(config)().to_dict()
     changed = [
         name
@@ -39,10 +39,8 @@ def check_decoding(model: Any) -> list[str]:
     ]
     if not changed:
         return []
-    return [
-        f"The model's generation_config sets {', '.join(changed)}, but operators always take the likeliest token. To "
-        "get their score from `generate`, turn that off."
-    ]
+    why = f"The model's generation_config sets {', '.join(changed)}, but operators always take the likeliest token."
+    return [Finding(Rule.OTHER_DECODING, why, "To get their score from `generate`, turn that off.")]
 
 
 def _changes_completions(name: str, value: object) -> bool:

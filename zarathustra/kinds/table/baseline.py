@@ -35,6 +35,8 @@ VALIDATION_CELLS: Final = 4_000_000  # a larger table is compared on a sample
 SMALL_WORK: Final = 1_000_000_000  # cells × rounds, for the first LARGE_TABLE rows
 TOTAL_WORK: Final = 4_000_000_000  # for all rows
 ROUNDS: Final = (30, 300)  # minimum and maximum number of boosting rounds
+MAX_TREES: Final = 6_000  # each class has its own, so many classes get fewer rounds
+MANY_CLASSES: Final = MAX_TREES // ROUNDS[1]
 UNTUNED_ROUNDS: Final = 100
 LAST_ROUNDS: Final = 0.95  # a best round beyond this share of all rounds suggests that more would help
 SMALL_TREES: Final = {"max_leaf_nodes": 16, "min_samples_leaf": 10, "max_features": 0.5}  # these rarely overfit
@@ -64,6 +66,8 @@ class TableCandidates:
         rows, cells = len(problem.targets), width * (1 if len(table.target.classes) == 2 else problem.outputs)
         self.max_validation_rows = max(LARGE_TABLE, VALIDATION_CELLS // cells)
         affordable = min(SMALL_WORK // (min(rows, LARGE_TABLE) * cells), TOTAL_WORK // (rows * cells))
+        if (classes := len(table.target.classes)) > MANY_CLASSES:
+            affordable, self.names = min(affordable, MAX_TREES // classes), (CONSTANT, LINEAR, BOOSTED)
         self._max_rounds = int(np.clip(affordable, *ROUNDS))
         self._rounds: list[int] = []  # for each target, once they are tuned
         self._needs_most_rounds = False
@@ -88,7 +92,8 @@ class TableCandidates:
             return write_model({architecture.outputs[0]: constant})
         model = self._fit(name, rows)
         with warnings.catch_warnings(action="ignore", category=UserWarning):  # their advice is for a model's author
-            return import_model(model, architecture, rows=self._problem.inputs, preprocessing=self._table, force=True)
+            inputs = self._problem.inputs
+            return import_model(model, architecture, rows=inputs, preprocessing=self._table, report=lambda _: None)
 
     def _fit(self, name: str, rows: Rows) -> Any:
         columns = range(len(self._targets))

@@ -58,9 +58,8 @@ def test_predictions_without_a_usable_column_get_a_constant_that_cannot_be_publi
     assert warning.startswith("No model could be trained")
 
 
-def test_table_of_many_classes_gets_boosted_trees_as_its_baseline(monkeypatch):
-    monkeypatch.setattr("zarathustra.kinds.table.baseline.MAX_TREES", 0)  # the fewest rounds
-    rings = np.argsort(np.argsort(abs(X + np.random.default_rng(0).normal(0, 0.3, len(X))))) * 21 // len(X)
+def test_table_of_many_classes_gets_boosted_trees_as_its_baseline():
+    rings = np.argsort(np.argsort(abs(X + 0.15 * Z))) * 21 // len(X)
     options = Options(deadline=DEADLINE, holdout=0.65, target="y", has_classes=True)
     draft = build_competition(pd.DataFrame({"x": X, "y": rings}), options)
     assert draft.validation.baseline == "boosted trees"

@@ -5,24 +5,30 @@ from functools import partial
 
 import gymnasium as gym
 import numpy as np
+import sb3_contrib
 import stable_baselines3 as sb3
 import torch
 from gymnasium import spaces
+from sb3_contrib.common.maskable.evaluation import evaluate_policy as evaluate_with_masks
+from sb3_contrib.common.wrappers import ActionMasker
 from stable_baselines3.common.evaluation import evaluate_policy
 from stable_baselines3.common.monitor import Monitor
 from stable_baselines3.common.torch_layers import BaseFeaturesExtractor
 from stable_baselines3.common.vec_env import DummyVecEnv, VecEnvWrapper, VecNormalize
 
 from zarathustra import Episodes
-from zarathustra.authoring.continuous.torch_model import TorchModel
-from zarathustra.authoring.environments.checks import score_original, validate_environment
+from zarathustra.authoring.continuous.conversion import convert_as_called
+from zarathustra.authoring.continuous.drafts import ContinuousOptions
+from zarathustra.authoring.continuous.torch_model import TorchModel, apply_call
+from zarathustra.authoring.environments.checks import check_environment, score_original
 from zarathustra.authoring.environments.evaluator import write_test
 from zarathustra.authoring.environments.factory import build_environment
 from zarathustra.converters.modules.policies import Policy
+from zarathustra.core.findings import decide
 from zarathustra.files.sb3 import is_sb3_model
 
 SMALL = {
-    "PPO": {"n_steps": 32, "batch_size": 32, "n_epochs": 1},
+    **{name: {"n_steps": 32, "batch_size": 32, "n_epochs": 1} for name in ("PPO", "MaskablePPO", "RecurrentPPO")},
     "A2C": {},
     **{name: {"buffer_size": 100, "learning_starts": 24, "batch_size": 8} for name in ("DQN", "SAC", "TD3")},
 }
@@ -68,6 +74,88 @@ def matching(observations="box", actions="discrete"):
         return gym.wrappers.TimeLimit(Matching(observations, actions), 6)
 
     return make_env
+
+
+class Restricted(Matching):
+    """Forbids some choices in each step, and fails on one of them, or if it is asked after an episode's end."""
+
+    def reset(self, *, seed=None, options=None):
+        result = super().reset(seed=seed)
+        self.draw_masks()
+        return result
+
+    def draw_masks(self):
+        space = self.action_space
+        sizes = space.nvec if hasattr(space, "nvec") else [2] * space.n if space.shape else [space.n]
+        self.masks = [self.np_random.permutation(size) <= self.np_random.integers(size) for size in sizes]
+
+    def action_masks(self):
+        return np.concatenate(self.masks)
+
+    def step(self, action):
+        choices = np.ravel(action - getattr(self.action_space, "start", 0))
+        assert all(mask[choice] for mask, choice in zip(self.masks, choices, strict=True)), "the action is illegal"
+        result = super().step(action)
+        self.draw_masks()
+        if result[2]:
+            del self.masks
+        return result
+
+
+def restricted(observations="box", actions="discrete"):
+    def make_env():
+        return gym.wrappers.TimeLimit(Restricted(observations, actions), 6)
+
+    return make_env
+
+
+def with_action_masker():
+    return ActionMasker(Monitor(pole()), lambda env: [env.unwrapped.state[0] < 0.02, env.unwrapped.state[0] > -0.02])
+
+
+class Picks(gym.Env):
+    """Pays for three of six prizes, each of which can be taken once. It declares no time limit."""
+
+    observation_space, action_space = spaces.Box(0, 1, (6,)), spaces.Discrete(6)
+
+    def reset(self, *, seed=None, options=None):
+        super().reset(seed=seed)
+        self.prizes, self.free = self.np_random.random(6, np.float32), np.ones(6, bool)
+        return self.prizes.copy(), {}
+
+    def action_masks(self):
+        return self.free
+
+    def step(self, action):
+        assert self.free[action], "the action is illegal"
+        self.free[action] = False
+        return self.prizes.copy(), float(self.prizes[action]), self.free.sum() == 3, False, {}
+
+
+class Cart(gym.Env):
+    """Has state of the kinds that a correct simulator has, and that no episode leaves changed."""
+
+    observation_space, action_space = spaces.Box(-9, 9, (2,)), spaces.Discrete(3)
+
+    def __init__(self):
+        self.force, self.impulses, self.gain, self.power = 0.0, [], None, 1.0
+
+    def reset(self, *, seed=None, options=None):
+        super().reset(seed=seed)
+        self.x, self.v, self.t = self.np_random.uniform(-1, 1), 0.0, 0
+        return np.float32([self.x, self.v]), {}
+
+    def step(self, action):
+        if self.gain is None:
+            self.gain = 0.05
+        self.power *= 2 if action == 2 else 1
+        self.impulses.append(self.gain * self.power * (action - 1))
+        self.power /= 2 if action == 2 else 1
+        while self.impulses:
+            self.force += self.impulses.pop()
+        self.v, self.force = self.v + self.force, 0.0
+        self.x, self.t = self.x + self.v, self.t + 1
+        return np.float32([self.x, self.v]), -abs(self.x), False, self.t == 12, {}
 
 
 class SameSeed(gym.Wrapper):
@@ -169,8 +257,12 @@ def pole():
     return gym.make("CartPole-v1", max_episode_steps=30)
 
 
-def endless():
+def unlimited():
     return gym.make("CartPole-v1").unwrapped
+
+
+def endless():
+    return gym.make("Pendulum-v1").unwrapped
 
 
 def monitored():
@@ -183,6 +275,12 @@ def doubling_monitored():
 
 def normalizing():
     return gym.wrappers.NormalizeObservation(pole())
+
+
+def frozen_statistics():
+    env = normalizing()
+    env.update_running_mean = False
+    return env
 
 
 def scaling_rewards():
@@ -221,7 +319,10 @@ def build_model(algorithm, make, *, normalize=None, wrap=lambda venv: venv, seed
         layers["features_extractor_class"] = PixelFeatures
     policy = "MultiInputPolicy" if isinstance(venv.observation_space, spaces.Dict) else "MlpPolicy"
     venv = venv if normalize is None else VecNormalize(venv, **normalize)
-    return getattr(sb3, algorithm)(policy, venv, seed=seed, policy_kwargs=layers, **SMALL[algorithm], **options)
+    if algorithm == "RecurrentPPO":
+        policy, layers = policy.replace("Policy", "LstmPolicy"), {"lstm_hidden_size": 4} | layers
+    kind = getattr(sb3, algorithm, None) or getattr(sb3_contrib, algorithm)
+    return kind(policy, venv, seed=seed, policy_kwargs=layers, **SMALL[algorithm], **options)
 
 
 def write(model, env, **settings):
@@ -231,16 +332,25 @@ def write(model, env, **settings):
         return write_test(env, made, Episodes(**{"count": 4} | settings), module, None, ()), module
 
 
-def check(model, env, **settings):
+def check(model, env, accepted=(), **settings):
     """Run creation's checks of an environment and a model, and return the model's sequential returns."""
     test, make = write(model, env, **settings)[0], partial(build_environment, env)
-    validate_environment(test, make)
-    return score_original(model, test, make, Episodes(**settings))
+    decide(check_environment(test, make), accepted)
+    returns, findings = score_original(model, test, make, Episodes(**settings))
+    decide(findings, accepted)
+    return returns
 
 
 def play(test, module, seed=0):
     """Return the evaluator's returns for a module in torch."""
-    return test.file.execute()["evaluate"](TorchModel(module), np.random.default_rng(seed))
+    model = TorchModel(apply_call(module, None, test.agent.adapter))
+    return test.file.execute()["evaluate"](model, np.random.default_rng(seed))
+
+
+def convert(test, module):
+    """Convert a module as the test calls it, which compares the engine with the module."""
+    convert_as_called(module, None, test.file, ContinuousOptions(adapter=test.agent.adapter), findings := [])
+    assert not findings
 
 
 def evaluate_with_library(model, make, rng, count=4):
@@ -251,7 +361,8 @@ def evaluate_with_library(model, make, rng, count=4):
         settings = {name: getattr(trained, name) for name in ("clip_obs", "epsilon", "norm_obs_keys")}
         venv = VecNormalize(venv, training=False, norm_reward=False, **settings)
         venv.obs_rms = trained.obs_rms
-    return evaluate_policy(model, venv, count, warn=False)[0]
+    evaluate = evaluate_with_masks if isinstance(model, sb3_contrib.MaskablePPO) else evaluate_policy
+    return evaluate(model, venv, count, warn=False)[0]
 
 
 class Levels(gym.Env):

@@ -1,4 +1,4 @@
-"""Twenty correct continuous projects are created with the default settings, and get only warnings that are true.
+"""Correct continuous projects are created with the default settings, pass `check`, and get only warnings that are true.
 
 A new refusal or warning that fails here is probably false. Add it to a job's list only with the reason why it is true.
 """
@@ -44,15 +44,15 @@ class Job(NamedTuple):
 
     create: Callable[[], None]
     warnings: Sequence[str]
-    check_warnings: Sequence[str] | None  # None if the job skips `check_project`, to save time
+    check_warnings: Sequence[str]
 
 
 JOBS: dict[str, Job] = {}
 
 
-def job(*warnings, check=None):
+def job(*warnings, check=()):
     def register(create):
-        JOBS[create.__name__] = Job(create, warnings, check)
+        JOBS[create.__name__] = Job(create, warnings, list(check))
         return create
 
     return register
@@ -90,12 +90,17 @@ def run_example(name):
 
 def create(module, source, **options):
     Path("own.py").write_text(dedent(source), encoding="utf-8")
-    zarathustra.create_continuous("project", module, None, "own.py", **options)
+    assert_fits_one_screen(zarathustra.create_continuous("project", module, None, "own.py", **options))
+
+
+def assert_fits_one_screen(draft):
+    assert len(str(draft).splitlines()) <= 24, str(draft)
 
 
 def create_for_env(model, env, **options):
     draft = zarathustra.create_continuous("project", model, env=env, **options)
     assert "set CALLS" not in str(draft)  # its owner has no evaluator to edit
+    assert_fits_one_screen(draft)
 
 
 def build_mlp(inputs, outputs):
@@ -116,13 +121,13 @@ def imitate(module, teacher, inputs, steps=200):
     return fit(module, lambda: (module(x) - teacher(x)).square().mean(), steps)
 
 
-@job(check=[])
+@job()
 def readme():
     save_scripts(read("README.md"))
     run_until_publishing(Path("market.py").read_text(encoding="utf-8"))
 
 
-@job(check=[])
+@job()
 def tutorial():
     save_scripts(page := read("docs/tutorial.md"))
     command = next(line for line, _ in COMMAND.findall(page) if "project init" in line)
@@ -134,7 +139,7 @@ def tutorial():
         warn_user(" ".join(warning.split()))
 
 
-@job(check=[])
+@job()
 def demo():
     create_kepler(Path("kepler"))
 
@@ -154,7 +159,9 @@ def pendulum():
     run_example("pendulum")
 
 
-@job(PUBLIC_DATA, check=[PUBLIC_DATA])  # The data are public, and only the owner knows that they hold no examples.
+@job(
+    PUBLIC_DATA.message, check=[PUBLIC_DATA.message]
+)  # The data are public, and only the owner knows that they hold no examples.
 def teacher_in_data():
     source = """
         import numpy as np
@@ -168,7 +175,7 @@ def teacher_in_data():
     create(module, source, data={"teacher": teacher}, metric="r2", goal=0.9999)
 
 
-@job(check=[])
+@job()
 def own_package():
     Path("optics").mkdir()
     Path("optics/glass.yaml").write_text("index: 1.5\n", encoding="utf-8")
@@ -263,6 +270,42 @@ def small_noisy_test():
 
 
 @job()
+def dates():
+    source = """
+        import datetime
+
+        import numpy as np
+
+        def generate(rng, n):
+            days = rng.integers(365, size=n)
+            months = [(datetime.date(2027, 1, 1) + datetime.timedelta(day)).month for day in days.tolist()]
+            return days[:, None] / 365, np.array(months)[:, None] / 12
+    """
+    create(imitate(nn.Linear(1, 1), lambda x: x + 0.04, 1, steps=400), source, metric="mae", goal=0.01)
+
+
+@job()
+def slow_steps():
+    source = """
+        import numpy as np
+
+        def evaluate(model, rng):
+            x = rng.normal(size=(1024, 1))
+            for _ in range(3):
+                x = np.array([[min(9, max(-9, a + b))] for a, b in zip(x[:, 0].tolist(), model(x)[:, 0].tolist())])
+                x = x + rng.normal(0, 0.001, (1024, 40)).mean(1, keepdims=True)
+            return np.abs(x[:, 0])
+    """
+    create(imitate(build_mlp(1, 1), lambda x: -0.7 * x, 1), source, goal=0.001, best=0)
+
+
+@job()
+def masks_without_a_time_limit():
+    save_scripts(read("docs/guides/environments.md"))
+    runpy.run_path("picks.py", run_name="__main__")
+
+
+@job()
 def ppo_with_vec_normalize():
     run_until_publishing(find_code("docs/guides/environments.md", "create_continuous"))
 
@@ -326,7 +369,7 @@ def build_language_model():
     return kit, tokenizer, kit.build_model(tokenizer)
 
 
-@job(SOLVES_NOTHING)  # The model is random, and gets no sum right.
+@job(SOLVES_NOTHING.message, check=[SOLVES_NOTHING.message])  # The model is random, and gets no sum right.
 def sums_of_the_reference():
     _, tokenizer, model = build_language_model()
     source = find_code("docs/reference/continuous.md", "def tasks")
@@ -383,9 +426,8 @@ def test_correct_project_is_accepted_with_only_true_warnings(name, tmp_path, mon
     with print_warnings(lambda text: warnings.append(text.removeprefix("Warning: "))):
         create_project()
 
-    assert abbreviate(warnings, expected) == [*expected, NO_NETWORK]
-    if expected_of_check is not None:
-        (terms,) = tmp_path.glob("*/terms.toml")
-        monkeypatch.setattr(secrets, "token_bytes", Random(1).randbytes)
-        report = zarathustra.check_project(terms.parent)
-        assert abbreviate(report.warnings, expected_of_check) == expected_of_check
+    assert abbreviate(warnings, expected) == [*expected, NO_NETWORK.describe()]
+    (terms,) = tmp_path.glob("*/terms.toml")
+    monkeypatch.setattr(secrets, "token_bytes", Random(1).randbytes)
+    report = zarathustra.check_project(terms.parent)
+    assert abbreviate(report.warnings, expected_of_check) == expected_of_check

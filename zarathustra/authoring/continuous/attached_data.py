@@ -12,6 +12,7 @@ from zarathustra.authoring.continuous.own_code import OwnFile, run_round
 from zarathustra.authoring.continuous.signature import Signature
 from zarathustra.authoring.continuous.trial import ROUNDING, TorchTrial, get_round_key
 from zarathustra.core.errors import Invalid
+from zarathustra.core.findings import Finding, Rule
 from zarathustra.core.limits import MAX_DATA_BYTES
 from zarathustra.core.reasons import Reason
 from zarathustra.files.arrays import encode_data_set, to_array
@@ -43,19 +44,17 @@ def attach_data(file: OwnFile, data: object) -> OwnFile:
     return replace(file, data=content, original_types=original_types, restored_types=restored_types)
 
 
-def check_data(file: OwnFile, signature: Signature, trial: TorchTrial, metric: str | None) -> list[str]:
-    """Warn that attached data can be memorized. Raises Invalid if the result depends on a type that they lose."""
+def check_data(file: OwnFile, signature: Signature, trial: TorchTrial, metric: str | None) -> list[Finding]:
+    """Warn that attached data can be memorized, and check that the result depends on no type that they lose."""
     if not has_public_rows(file.data):
         return []
     lost = [
         f"data[{name!r}] ({dtype})" for name, dtype in file.original_types.items() if name not in file.restored_types
     ]
     if lost and not _has_same_result(replace(file, restored_types=file.original_types), signature, trial, metric):
-        raise Invalid(
-            Reason.BAD_EVALUATOR,
-            f"your evaluator gives another result on your own arrays, because operators get {', '.join(lost)} as "
-            "int64 or float32. Convert them back with `astype` in the evaluator, or pass them in those types",
-        )
+        why = f"Your evaluator gives another result on your own arrays, because operators get {', '.join(lost)} as "
+        remedy = "Convert them back with `astype` in the evaluator, or pass them in those types."
+        return [Finding(Rule.ALTERED_TEST, f"{why}int64 or float32.", remedy), PUBLIC_DATA]
     return [PUBLIC_DATA]
 
 

@@ -2,7 +2,7 @@
 
 import inspect
 import json
-from collections.abc import Sequence
+from collections.abc import Collection, Iterator, Sequence
 from contextlib import suppress
 from typing import Any
 
@@ -16,9 +16,10 @@ from zarathustra.converters.modules.probes import describe_call, observe_calls, 
 from zarathustra.converters.modules.saving import record_layout
 from zarathustra.converters.patched_methods import view_as
 from zarathustra.core.errors import Invalid
+from zarathustra.core.findings import Finding, Rule
 from zarathustra.files.adapters import MODEL_NAME, describe_adapter, describe_first_adapter, has_experts, list_adapters
 from zarathustra.files.saved_folders import encode_layout, explain_unusable_folder
-from zarathustra.formats.architecture import MODULE_FORMATS, parse_architecture
+from zarathustra.formats.architecture import parse_architecture
 from zarathustra.formats.metadata import ADAPTER_CONFIG
 from zarathustra.formats.module_state import ADAPTERS_NOTE, CALL_NOTE, CONFIGS_NOTE, LAYOUT_NOTE, PROBES_NOTE
 from zarathustra.formats.parameters import compute_max_base_bytes
@@ -27,7 +28,7 @@ from zarathustra.store.unixfs import compute_cid
 
 
 def convert_with_notes(
-    view: nn.Module, example: Sequence[Any], *, method: str, inputs: int, formats: Sequence[str] = MODULE_FORMATS
+    view: nn.Module, example: Sequence[Any], *, method: str, inputs: int, reserved_ids: Collection[str] = ()
 ) -> ConvertedModule:
     """Convert a module, or a view of it from `replace_forward`, which may pass its first `inputs` to a `method`."""
     module, notes = _get_original_module(view), {}
@@ -37,7 +38,7 @@ def convert_with_notes(
         notes[ADAPTER_CONFIG] = adapter.decode()
     if adapters := list_adapters(module):
         notes[ADAPTERS_NOTE] = json.dumps([config.decode() for config in adapters])
-    converted = convert_module(view, tuple(example), notes, formats=formats)
+    converted = convert_module(view, tuple(example), notes, reserved_ids=reserved_ids)
 
     architecture, observed = parse_architecture(converted.architecture), {}
     # Clients can do without each of these notes, and the owner's code may raise anything.
@@ -84,15 +85,14 @@ def _add_notes(converted: ConvertedModule, notes: dict[str, str]) -> ConvertedMo
     return converted
 
 
-def check_saving(module: nn.Module, converted: ConvertedModule) -> list[str]:
+def check_saving(module: nn.Module, converted: ConvertedModule) -> Iterator[Finding]:
     """Warn if contributors could not submit a saved folder, or could not find an adapter's base model."""
-    warnings = []
     if problem := explain_unusable_folder(parse_architecture(converted.architecture), converted.base):
-        warnings.append(f"{problem}, so contributors must submit the module itself, or its state dict.")
+        why = f"{problem}, so contributors must submit the module itself, or its state dict."
+        yield Finding(Rule.INCOMPLETE_KIT, why)
     if (adapter := describe_first_adapter(module)) and not json.loads(adapter).get(MODEL_NAME):
-        warnings.append(
-            f"Your base model has no public name. Set {MODEL_NAME} in {ADAPTER_CONFIG}, so that contributors find it."
-        )
+        remedy = f"Set {MODEL_NAME} in {ADAPTER_CONFIG}, so that contributors find it."
+        yield Finding(Rule.INCOMPLETE_KIT, "Your base model has no public name.", remedy)
     if adapter and has_experts(adapter):
-        warnings.append("peft needs your experts' folders. Contributors who lack them must train with `load_module`.")
-    return warnings
+        why = "peft needs your experts' folders. Contributors who lack them must train with `load_module`."
+        yield Finding(Rule.INCOMPLETE_KIT, why)

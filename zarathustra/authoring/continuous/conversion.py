@@ -1,6 +1,6 @@
 """Converts the owner's module as the evaluator calls it, and warns of weights that contributors cannot improve."""
 
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from copy import deepcopy
 from itertools import count
@@ -22,6 +22,7 @@ from zarathustra.converters.modules.state import require_initialized, require_un
 from zarathustra.converters.modules.storage import require_size
 from zarathustra.converters.modules.trainability import find_untrainable_weights, find_unused_weights, format_names
 from zarathustra.core.errors import Invalid
+from zarathustra.core.findings import Finding, Rule
 from zarathustra.formats.architecture import parse_architecture
 
 COMPARED_ROWS: Final = 64  # of `generate`, on which the module is compared with its copy
@@ -32,13 +33,13 @@ def convert_as_called(
     example: object,
     file: OwnFile,
     options: ContinuousOptions,
-    warn: Callable[[str], None],
+    findings: list[Finding],
 ) -> tuple[Signature, ConvertedModule]:
     """Find out how the evaluator calls the module, and convert it for those calls. Raises Invalid."""
     require_unscripted(module)
     require_initialized(module)
     require_size(module)
-    called = apply_call(module, options.call)
+    called = apply_call(module, options.call, options.adapter)
     model = TorchModel(called, example)
     try:
         model, calls = observe_calls(file, model)
@@ -48,8 +49,7 @@ def convert_as_called(
     compared = _sample_calls(file, model) or calls
     if rows := options.copy_check_rows:
         compared = [map_arrays(call, lambda _, array: array[:rows]) for call in compared]
-    for warning in _compare_with_copy(called, model, compared):
-        warn(warning)
+    findings += Finding.each(Rule.UNTESTED_COPY, _compare_with_copy(called, model, compared))
     signature = find_signature(model, calls)
     view, batches, method = signature.build_module(), signature.example, get_method_name(options.call)
     return signature, convert_with_notes(view, batches, method=method, inputs=len(batches))
@@ -85,12 +85,12 @@ def _compare_with_copy(module: nn.Module, model: TorchModel, calls: Sequence[Arg
 
 def check_trainability(
     signature: Signature, converted: ConvertedModule, file: OwnFile, metric: str | None
-) -> tuple[dict[str, str], list[str]]:
+) -> tuple[dict[str, str], list[Finding]]:
     """Return a note on trainable tensors that cannot affect the score, and a warning of those without a gradient.
 
     An unused tensor is harmless, because the converter refuses one that a cache hides.
     """
-    architecture, notes, warnings = parse_architecture(converted.architecture), {}, []
+    architecture, notes, findings = parse_architecture(converted.architecture), {}, []
     outputs = zip(architecture.outputs, signature.outputs, strict=True)
     read = [name for name, layout in outputs if _is_read(layout.path, signature, file, metric)]
     unused = find_unused_weights(architecture, converted.base, read)
@@ -99,11 +99,10 @@ def check_trainability(
     batch = [torch.tensor(array) for array in signature.example]
     untrainable = find_untrainable_weights(signature.build_module(), batch, architecture, converted.base)
     if names := [name for name in untrainable if name not in unused]:
-        warnings.append(
-            f"`load_module` and the pulled train.py get no gradient for {format_names(names)}, as happens behind a "
-            "straight-through layer. Tell contributors to train your own class, with `load_champion`."
-        )
-    return notes, warnings
+        why = f"`load_module` and the pulled train.py get no gradient for {format_names(names)}"
+        remedy = "Tell contributors to train your own class, with `load_champion`."
+        findings.append(Finding(Rule.INCOMPLETE_KIT, f"{why}, as happens behind a straight-through layer.", remedy))
+    return notes, findings
 
 
 def _is_read(path: Keys, signature: Signature, file: OwnFile, metric: str | None) -> bool:

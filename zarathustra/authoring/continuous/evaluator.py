@@ -2,7 +2,7 @@
 
 import secrets
 import time
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from copy import deepcopy
 from dataclasses import dataclass, replace
 from functools import cached_property, partial
@@ -13,17 +13,18 @@ import numpy as np
 
 from zarathustra.authoring.continuous import limits, sizing, supervised
 from zarathustra.authoring.continuous.attached_data import check_data
-from zarathustra.authoring.continuous.comparison import require_same_test
+from zarathustra.authoring.continuous.comparison import check_wrapper
 from zarathustra.authoring.continuous.direction import require_direction
 from zarathustra.authoring.continuous.drafts import ContinuousOptions
 from zarathustra.authoring.continuous.goals import Objective, choose_scale, count_samples_for_goal
-from zarathustra.authoring.continuous.non_finite import require_no_reward_for_non_finite
+from zarathustra.authoring.continuous.non_finite import check_non_finite_outputs
 from zarathustra.authoring.continuous.own_code import OwnFile, generate_arrays
 from zarathustra.authoring.continuous.signature import Signature
 from zarathustra.authoring.continuous.torch_model import TorchModel, list_arrays
-from zarathustra.authoring.continuous.trial import TorchTrial, repeat_trial, score_in_torch
+from zarathustra.authoring.continuous.trial import TorchTrial, check_variety, repeat_trial, score_in_torch
 from zarathustra.authoring.continuous.wrapper import SCALED_LOSSES, Wrapper, write_evaluator
 from zarathustra.core.errors import Invalid
+from zarathustra.core.findings import Finding, Rule
 from zarathustra.core.promotion import MIN_ROUNDS
 from zarathustra.core.reasons import Reason
 from zarathustra.core.statistics.worst_half import get_batching
@@ -41,13 +42,16 @@ LARGE_MODEL_ACTIVATIONS: Final = 2**28  # of one call in torch, which keeps them
 SAMPLE_BYTES: Final = 4 * 2**20
 FEW_COLUMNS: Final = 16  # so few are features with their own units, and not the points of a field
 TINY: Final = 1e-8
-TINY_VALUES: Final = (
+TINY_VALUES: Final = Finding(
+    Rule.FLOAT32_LIMITS,
     "Some inputs, outputs or targets are below 1e-8. Operators round values below 1e-12 to 0, so a trained model may "
-    "score worse than in torch. Choose units in which the model's values are near 1."
+    "score worse than in torch.",
+    "Choose units in which the model's values are near 1.",
 )
-DOUBLE_PRECISION: Final = (
-    "Your module is in float64, but operators compute in float32, so a trained model may score worse than in torch. "
-    "If its outputs need more than six digits, move large constant offsets into the evaluator."
+DOUBLE_PRECISION: Final = Finding(
+    Rule.FLOAT32_LIMITS,
+    "Your module is in float64, but operators compute in float32, so a trained model may score worse than in torch.",
+    "If its outputs need more than six digits, move large constant offsets into the evaluator.",
 )
 
 
@@ -60,7 +64,6 @@ class PreparedEvaluator:
     trial: TorchTrial
     size: limits.Size
     sample: Sequence[Array]
-    warnings: Sequence[str]
 
     @cached_property
     def source(self) -> bytes:
@@ -78,7 +81,7 @@ class _Training:
 
     sample: Sequence[Array]
     settings: Mapping[str, str]
-    warnings: Sequence[str] = ()
+    findings: Sequence[Finding] = ()
 
 
 def validate_evaluator(file: OwnFile, options: ContinuousOptions) -> None:
@@ -106,14 +109,15 @@ def validate_evaluator(file: OwnFile, options: ContinuousOptions) -> None:
 
 
 def prepare_evaluator(
-    file: OwnFile, signature: Signature, architecture: Architecture, options: ContinuousOptions
+    file: OwnFile, signature: Signature, architecture: Architecture, options: ContinuousOptions, findings: list[Finding]
 ) -> PreparedEvaluator:
-    """Run the evaluator in torch, and derive its scale and settings. Raises Invalid if it cannot be published."""
+    """Run the evaluator in torch, derive its scale and settings, and add to `findings`. Raises Invalid if it fails."""
     declared = limits.read_declared_settings(file)
     metric = None if file.find_function("evaluate") else supervised.find_metric(options.metric or "")
     if metric:
         file = _add_metric(file, signature.model, architecture, metric, declared)
     single = score_in_torch(file, signature, options.metric, declared.get("LOSS_RANGE", inf), options.torch_rounds)
+    findings += check_variety(single)
     objective = build_objective(metric, options, single.baseline.mean)
     if file.settings is not None:  # the owner has not written this test
         objective = replace(objective, has_fixed_direction=True, sample_name=options.sample_name)
@@ -134,7 +138,7 @@ def prepare_evaluator(
     scale, about_goal = choose_scale(trial.baseline, objective, get_batching(size.effort.rounds).size)
     settings: dict[str, float | str] = {"SAMPLES": size.effort.samples, "CALLS": size.effort.times}
     if declared.get("HANDLES_NON_FINITE"):
-        require_no_reward_for_non_finite(file, signature, single, scale, max_calls=size.effort.times)
+        findings += check_non_finite_outputs(file, signature, single, scale, max_calls=size.effort.times)
         settings["HANDLES_NON_FINITE"] = True
 
     rows = min(size.effort.samples, DEFAULT_SAMPLES)
@@ -147,17 +151,17 @@ def prepare_evaluator(
         adapter=signature.adapter if needs_adapter else "",
         repetition=size.repetition,
     )
-    require_same_test(file, wrapper, signature, trial, rows=rows if training.sample else 0)
-    warnings = [
+    findings += [
+        *check_wrapper(file, wrapper, signature, trial, rows=rows if training.sample else 0),
         *about_goal,
-        *size.warnings,
-        *training.warnings,
+        *size.findings,
+        *training.findings,
         *check_data(file, signature, trial, options.metric),
         *supervised.check_pooled_outputs(file, signature.model, metric),
         *_check_own_clip(trial),
         *_check_precision(signature, training.sample),
     ]
-    return PreparedEvaluator(file, wrapper, trial, size, training.sample, warnings)
+    return PreparedEvaluator(file, wrapper, trial, size, training.sample)
 
 
 def build_objective(metric: Metric | None, options: ContinuousOptions, baseline: float) -> Objective:
@@ -181,24 +185,27 @@ def _prepare_training(file: OwnFile, signature: Signature, metric: Metric | None
             if batch and signature.is_plain and (loss := supervised.choose_training_loss(flat, batch, metric)):
                 settings = {"TRAINING_LOSS": loss.value}
     except Invalid as error:
-        return _Training(sample, {}, [f"Contributors cannot train on the data of generate(rng, n): {error.message}"])
+        why = f"Contributors cannot train on the data of generate(rng, n): {error.message.rstrip('.')}."
+        return _Training(sample, {}, [Finding(Rule.INCOMPLETE_KIT, why)])
     return _Training(sample, settings)
 
 
-def _check_own_clip(trial: TorchTrial) -> list[str]:
-    if all(trial_round.values.max() <= trial.highest_loss for trial_round in trial.rounds):
-        return []
-    return [f"Some of your module's losses exceed your LOSS_RANGE, and count as {trial.highest_loss:g}."]
+def _check_own_clip(trial: TorchTrial) -> Iterator[Finding]:
+    if any(trial_round.values.max() > trial.highest_loss for trial_round in trial.rounds):
+        why = f"Some of your module's losses exceed your LOSS_RANGE, and count as {trial.highest_loss:g}."
+        yield Finding(Rule.CLIPPED_LOSSES, why)
 
 
-def _check_precision(signature: Signature, sample: Sequence[Array]) -> list[str]:
+def _check_precision(signature: Signature, sample: Sequence[Array]) -> Iterator[Finding]:
     """Warn of the limits of float32, which an untrained module is too imprecise to show in its score."""
-    warnings = [DOUBLE_PRECISION] if signature.model.is_double else []
+    if signature.model.is_double:
+        yield DOUBLE_PRECISION
     arrays = [*signature.example, *list_arrays(signature.result).values(), *sample]
     sizes = [
         np.abs(1.0 * one).max(axis=0 if np.ndim(one) == 2 and one.shape[1] <= FEW_COLUMNS else None) for one in arrays
     ]
-    return [*warnings, TINY_VALUES] if any(((size > 0) & (size < TINY)).any() for size in sizes) else warnings
+    if any(((size > 0) & (size < TINY)).any() for size in sizes):
+        yield TINY_VALUES
 
 
 def _add_metric(
@@ -209,7 +216,7 @@ def _add_metric(
     data = generate_arrays(file, FEW_SAMPLES)
     seconds, samples = (time.thread_time() - started) / FEW_SAMPLES, limits.LARGE_ROUND
     while samples > FEW_SAMPLES and (
-        (architecture.has_compact_base and samples * architecture.activations > LARGE_MODEL_ACTIVATIONS)
+        samples * architecture.activations > LARGE_MODEL_ACTIVATIONS
         or samples * seconds > ROUND_SECONDS
         or not limits.fits_budget(architecture, Effort(samples, MIN_ROUNDS))
     ):

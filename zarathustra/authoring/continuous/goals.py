@@ -3,6 +3,7 @@
 The scale affects prices and thresholds. It never decides which of two models is better.
 """
 
+from collections.abc import Iterator
 from dataclasses import dataclass
 from decimal import Decimal
 from math import ceil, copysign, isfinite, sqrt
@@ -12,6 +13,7 @@ import numpy as np
 
 from zarathustra.authoring.continuous.direction import infer_direction
 from zarathustra.core.errors import Invalid
+from zarathustra.core.findings import Finding, Rule
 from zarathustra.core.reasons import Reason
 from zarathustra.formats.score_scale import MAX_REPEATS, ScoreScale
 from zarathustra.scoring.owner_code.arrays import Array
@@ -54,26 +56,31 @@ class Baseline:
         return float(self.means.mean())
 
 
-def choose_scale(baseline: Baseline, objective: Objective, batch_rounds: int) -> tuple[ScoreScale, list[str]]:
+def choose_scale(baseline: Baseline, objective: Objective, batch_rounds: int) -> tuple[ScoreScale, list[Finding]]:
     """Return the project's scale, and warnings. Raises Invalid if the goal is missing or unsuitable."""
     goal, best = objective.goal, objective.best
     if goal is None:
         raise Invalid(Reason.BAD_ARGUMENT, _ask_for_goal(baseline, objective, batch_rounds))
     if not isfinite(goal):
         raise Invalid(Reason.BAD_TERMS, f"the goal must be a finite number, not {goal}")
+    if baseline.extremes == (best, best):
+        raise Invalid(
+            Reason.BAD_TERMS,
+            f"your module has already reached the goal of {goal:g}: its {objective.name} is a perfect {best:g} on "
+            "every sample of the trial, so no model could earn the reward. Make the test harder",
+        )
     sign = find_loss_sign(baseline, objective)
     _require_improvement(baseline, objective, goal, sign)
     if best is None:
         return ScoreScale(objective.name, goal, 1 / (baseline.mean - goal), goal), []
     _require_room(baseline, objective.name, goal, best, sign)
-    warnings = []
+    findings = []
     if goal == best:
         goal = suggest_goal(baseline, best, batch_rounds)
-        warnings.append(
-            f"No number of halvings reaches a perfect {objective.name} of {best:g}, so the goal is {goal!r} instead."
-        )
-    warnings += _check_resolution(baseline, best, goal, batch_rounds, objective.sample_name)
-    return ScoreScale(objective.name, best, 1 / (goal - best), goal), warnings
+        why = f"No number of halvings reaches a perfect {objective.name} of {best:g}, so the goal is {goal!r} instead."
+        findings.append(Finding(Rule.UNRESOLVED_GOAL, why))
+    findings += _check_resolution(baseline, best, goal, batch_rounds, objective.sample_name)
+    return ScoreScale(objective.name, best, 1 / (goal - best), goal), findings
 
 
 def find_loss_sign(baseline: Baseline, objective: Objective) -> int:
@@ -156,22 +163,25 @@ def _require_room(baseline: Baseline, name: str, goal: float, best: float, sign:
         )
 
 
-def _check_resolution(baseline: Baseline, best: float, goal: float, batch_rounds: int, sample_name: str) -> list[str]:
+def _check_resolution(
+    baseline: Baseline, best: float, goal: float, batch_rounds: int, sample_name: str
+) -> Iterator[Finding]:
     """Warn if the test is too small to tell models near the goal apart."""
     distance, one_error = abs(goal - best), _measure_one_error(baseline, best) / batch_rounds
     if (needed := ceil(round(baseline.samples * MIN_ERRORS * one_error / distance, 6))) > baseline.samples:
-        return [
+        yield Finding(
+            Rule.UNRESOLVED_GOAL,
             f"At the goal, a test batch has only about {distance / one_error:.2g} errors, so better models will often "
-            f"miss. Use {needed:,} {sample_name} in each round instead of {baseline.samples:,}, or choose an easier "
-            "goal."
-        ]
-    if distance < (noise := _estimate_perfect_noise(baseline, best)):
-        return [
+            "miss.",
+            f"Use {needed:,} {sample_name} in each round instead of {baseline.samples:,}, or choose an easier goal.",
+        )
+    elif distance < (noise := _estimate_perfect_noise(baseline, best)):
+        yield Finding(
+            Rule.UNRESOLVED_GOAL,
             f"Samples can beat `best`, so even a perfect model's rounds may vary by {noise:.2g}, which is more than "
-            "the goal's distance from `best`. Near the goal, rewards will be erratic and operators may disagree. Use "
-            f"more {sample_name}, or a goal of {suggest_goal(baseline, best, batch_rounds)!r}."
-        ]
-    return []
+            "the goal's distance from `best`. Near the goal, rewards will be erratic and operators may disagree.",
+            f"Use more {sample_name}, or a goal of {suggest_goal(baseline, best, batch_rounds)!r}.",
+        )
 
 
 def _measure_noise(baseline: Baseline, best: float) -> float:
@@ -195,6 +205,8 @@ def _estimate_perfect_noise(baseline: Baseline, best: float) -> float:
 def _measure_one_error(baseline: Baseline, best: float) -> float:
     """Return how much one error adds to a round's mean if the metric counts errors, and otherwise about 0."""
     errors = abs(baseline.values - best)
+    if not errors.any():
+        return 0.0
     if len(errors) > len(baseline.means):
         return float(errors[errors > 0].min()) / baseline.samples if (errors == 0).any() else 0.0
     counts = errors * baseline.samples  # `evaluate` returns one number, which may be a rate

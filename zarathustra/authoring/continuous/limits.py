@@ -8,6 +8,7 @@ from typing import Final
 
 from zarathustra.authoring.continuous.own_code import OwnFile, Repetition, TrialRound
 from zarathustra.core.errors import Invalid
+from zarathustra.core.findings import Finding
 from zarathustra.core.reasons import Reason
 from zarathustra.formats.architecture import Architecture
 from zarathustra.formats.evaluators.evaluator import MAX_SAMPLES, MIN_DEALT_SAMPLES
@@ -25,7 +26,7 @@ class Size:
 
     effort: Effort
     spare_calls: int  # in each round, beyond the baseline's
-    warnings: Sequence[str]
+    findings: Sequence[Finding]
     repetition: Repetition = field(default_factory=Repetition)
 
     def without_spare_calls(self) -> "Size":
@@ -58,9 +59,9 @@ def count_calls(rounds: Sequence[TrialRound], samples: int) -> int:
     return calls
 
 
-def count_spare_calls(architecture: Architecture, baseline: Effort, *, at_least: int = 0) -> int:
-    """Return a generous limit on the calls within the operators' budget. A model that exceeds it loses its bond."""
-    spare = min(MOST_CALLS, max(at_least, SPARE_CALLS * baseline.times))
+def count_spare_calls(architecture: Architecture, baseline: Effort, wanted: int) -> int:
+    """Return a limit on the calls near `wanted`, within the operators' budget. A model beyond it loses its bond."""
+    spare = min(MOST_CALLS, wanted)
     while spare > baseline.times and not fits_budget(architecture, replace(baseline, times=spare)):
         spare //= 2
     return max(baseline.times, spare)

@@ -3,7 +3,7 @@
 Careless code rewards such outputs: `abs(error) > tolerance` is false for NaN, and `nanmean` skips the hard samples.
 """
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from itertools import count, product
 from math import inf, isclose, nan
@@ -17,6 +17,7 @@ from zarathustra.authoring.continuous.signature import Signature
 from zarathustra.authoring.continuous.torch_model import map_arrays
 from zarathustra.authoring.continuous.trial import TorchTrial, get_round_key
 from zarathustra.core.errors import Invalid
+from zarathustra.core.findings import Finding, Rule
 from zarathustra.core.reasons import Reason
 from zarathustra.formats.score_scale import ScoreScale
 from zarathustra.scoring.owner_code.arrays import Array
@@ -52,18 +53,19 @@ PROBES: Final[tuple[tuple[str, Pattern, bool], ...]] = (
 )
 
 
-def require_no_reward_for_non_finite(
+def check_non_finite_outputs(
     file: OwnFile, signature: Signature, trial: TorchTrial, scale: ScoreScale, *, max_calls: int
-) -> None:
-    """Raise Invalid(BAD_EVALUATOR) if the baseline gets a better result when its outputs are NaN or infinite."""
+) -> Iterator[Finding]:
+    """Check that the baseline gets no better result when its outputs are NaN or infinite."""
     for (description, pattern, is_one_call), value in product(PROBES, (nan, inf, -inf)):
         if _Probe(file, signature, trial, scale, max_calls, pattern, is_one_call).is_rewarded(value):
-            raise Invalid(
-                Reason.BAD_EVALUATOR,
+            yield Finding(
+                Rule.REWARDS_NON_FINITE,
                 f"{file.path.name} declares HANDLES_NON_FINITE, but your module's {scale.name} gets better if "
-                f"{description} are {'NaN' if np.isnan(value) else value}, so a model could win by producing that. "
-                "Give such samples the worst value, as in np.where(np.isfinite(error), error.clip(max=worst), worst)",
+                f"{description} are {'NaN' if np.isnan(value) else value}, so a model could win by producing that.",
+                "Give such samples the worst value, as in np.where(np.isfinite(error), error.clip(max=worst), worst).",
             )
+            return
 
 
 @dataclass(frozen=True)

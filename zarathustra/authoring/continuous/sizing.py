@@ -1,21 +1,23 @@
 """Chooses the size of a project's test: its rounds, the repetitions within a round, and the budget of calls."""
 
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
 from dataclasses import replace
 from math import ceil
-from statistics import mean
+from statistics import mean, median
 from typing import Final
 
 from zarathustra.authoring.continuous import limits
 from zarathustra.authoring.continuous.own_code import Repetition
 from zarathustra.authoring.continuous.trial import TorchTrial
 from zarathustra.core.errors import Invalid
+from zarathustra.core.findings import Finding, Rule
 from zarathustra.core.promotion import MIN_ROUNDS
 from zarathustra.core.reasons import Reason
 from zarathustra.formats.architecture import Architecture
 from zarathustra.formats.evaluators.evaluator import MAX_SAMPLES
 from zarathustra.formats.python_evaluator import MOST_CALLS
 from zarathustra.formats.work import MAX_ROUNDS, Effort
+from zarathustra.scoring.owner_code.messages import CPU_SECONDS
 
 ROUNDS: Final = 32
 SMALL_ROUND: Final = 128  # samples; 32 smaller rounds would miss too many rare failures
@@ -24,6 +26,9 @@ CALL_SECONDS: Final = 2e-4  # for passing a call between the two sandboxes
 MAX_CALLING_SECONDS: Final = 600  # operators give a model 900 seconds in all
 FULL_ROUND: Final = 1024  # samples; a smaller `evaluate` is repeated, so that a rare failure shows in most batches
 REPEATING_SECONDS: Final = 0.5  # of CPU time in a round, on the owner's machine
+# Of the owner's code in a run that uses all its calls. Repetitions and slower operators need the rest of a round.
+LONGEST_RUN_SECONDS: Final = 0.4 * CPU_SECONDS
+FEW_SPARE_CALLS: Final = 10  # times the baseline's calls
 LONGER_EPISODES: Final = 2  # a model keeps all repetitions unless it needs this many times the baseline's calls
 
 
@@ -48,26 +53,35 @@ def choose_size(
     if not needed <= (calls := int(declared.get("CALLS", needed))) <= MOST_CALLS:
         why = f"CALLS is {calls:,}, but must be from {needed:,}, which your module needs, to {MOST_CALLS:,}"
         raise Invalid(Reason.BAD_SETTING, f"{why}: change, remove or rename it")
-    effort, warnings = Effort(samples, ROUNDS, times=calls), list[str]()
+    effort, findings = Effort(samples, ROUNDS, times=calls), list[Finding]()
     if not limits.fits_budget(architecture, effort):
         effort = replace(effort, rounds=MIN_ROUNDS)
     if "CALLS" not in declared and not has_fixed_calls:
-        at_least = EPISODE_CALLS if trial.is_stepwise else 0
-        effort = replace(effort, times=limits.count_spare_calls(architecture, effort, at_least=at_least))
-        warnings = _check_spare_calls(needed, effort.times)
-    size = limits.Size(effort, effort.times - needed, warnings)
+        wanted = _count_wanted_calls(trial, needed)
+        effort = replace(effort, times=limits.count_spare_calls(architecture, effort, wanted))
+        findings += _check_spare_calls(trial, needed, effort.times)
+    size = limits.Size(effort, effort.times - needed, findings)
     size = _add_repetition(size, trial, architecture, wanted_samples)
     return _add_rounds(size, trial, architecture, longest_round_seconds)
 
 
-def _check_spare_calls(needed: int, allowed: int) -> list[str]:
-    if allowed < limits.SPARE_CALLS * needed:
-        return [
+def _count_wanted_calls(trial: TorchTrial, needed: int) -> int:
+    """Return a generous number of calls, but only as many as the owner's loop can make within a round's time."""
+    generous = max(limits.SPARE_CALLS * needed, EPISODE_CALLS if trial.is_stepwise else 0)
+    step_seconds = median(trial_round.step_seconds for trial_round in trial.rounds) + CALL_SECONDS / 2
+    return min(generous, int(LONGEST_RUN_SECONDS / step_seconds))
+
+
+def _check_spare_calls(trial: TorchTrial, needed: int, allowed: int) -> Iterator[Finding]:
+    """Warn of a tight limit, unless every round has made the same number of calls."""
+    has_fixed_length = len({len(trial_round.rows) for trial_round in trial.rounds}) == 1
+    if allowed < FEW_SPARE_CALLS * needed and not has_fixed_length:
+        yield Finding(
+            Rule.FEW_SPARE_CALLS,
             f"The operators' budget limits `evaluate` to {allowed:,} calls, of which your module needs {needed:,}. "
-            f"A model that needs more is invalid. If every model needs the same number, set CALLS = {needed}. "
-            "Otherwise use fewer samples."
-        ]
-    return []
+            "A model that needs more is invalid.",
+            "Use fewer samples, or set CALLS to the most that a model can need.",
+        )
 
 
 def _add_repetition(size: limits.Size, trial: TorchTrial, architecture: Architecture, samples: int) -> limits.Size:

@@ -4,7 +4,7 @@ A champion may fit only a flawed evaluator. Anybody could then sell an earlier m
 """
 
 import secrets
-from collections.abc import AsyncIterator, Callable, Mapping, Sequence
+from collections.abc import AsyncIterator, Callable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from math import inf
@@ -30,8 +30,8 @@ from zarathustra.authoring.continuous.torch_model import TorchModel, apply_call
 from zarathustra.authoring.continuous.trial import TorchTrial, get_round_key
 from zarathustra.chain.market import BASELINE_INDEX
 from zarathustra.core.errors import Invalid, Retry, ZarathustraError
+from zarathustra.core.findings import Finding, Rule
 from zarathustra.core.promotion import MIN_ROUNDS
-from zarathustra.core.reasons import Reason
 from zarathustra.core.statistics.worst_half import get_batching
 from zarathustra.core.types import ProjectId, Seed, SubmissionIndex
 from zarathustra.scoring.owner_code.arrays import Array
@@ -60,7 +60,7 @@ class Inheritance:
     options: ContinuousOptions
     files: Mapping[str, bytes] = field(default_factory=dict)
     notes: Mapping[str, str] = field(default_factory=dict)
-    warnings: Sequence[str] = ()
+    findings: Sequence[Finding] = ()
     collapsed_leads: Array | None = None
 
 
@@ -78,13 +78,13 @@ async def inherit_baseline(
     options.progress(f"downloading project {options.after}")
     async with connect(require_network(network)) as reader:
         champion = await load_last_champion(reader, module, options.after)
-        options, warnings = inherit_options(options, champion.files.spec, file), list[str]()
+        options, findings = inherit_options(options, champion.files.spec, file), list[Finding]()
         validate_evaluator(file, options)
         rounds = ROUNDS_AFTER_COLLAPSE if champion.has_collapsed else MIN_ROUNDS
         test = _PairedTest(module, example, file, options, champion.files.spec.measure.samples, rounds)
         champion_losses = test.score(champion)
         best, best_losses = champion, champion_losses
-        async for model in _iter_earlier_models(reader, champion, warnings.append):
+        async for model in _iter_earlier_models(reader, champion, findings.append):
             if is_better(losses := test.score(model), best_losses, has_collapsed=champion.has_collapsed):
                 best, best_losses = model, losses
     best.load_into(module)
@@ -95,21 +95,21 @@ async def inherit_baseline(
         if champion.has_collapsed:
             collapsed_leads = best_losses - champion_losses
     files = {RECORD: encode_record(champion.project_id, champion.index)}
-    return Inheritance(options, files, {"follows": f"project {options.after}, {origin}"}, warnings, collapsed_leads)
+    return Inheritance(options, files, {"follows": f"project {options.after}, {origin}"}, findings, collapsed_leads)
 
 
-def require_collapse_is_seen(leads: Array, size: limits.Size) -> None:
-    """Raise Invalid(BAD_EVALUATOR) if the collapsed champion, which is public, would win often enough to profit."""
+def check_collapse_is_seen(leads: Array, size: limits.Size) -> Iterator[Finding]:
+    """Check that the collapsed champion, which is public, would not win often enough to profit."""
     batches, rounds_in_batch, deciding = get_batching(size.effort.rounds)
     rng = np.random.default_rng(0)
     batch_leads = rng.choice(leads, (SIMULATED_TESTS, rounds_in_batch * size.repetition.runs)).mean(axis=1)
     tests = np.sort(rng.choice(batch_leads, (SIMULATED_TESTS, batches)), axis=1)
     if (chance := (tests[:, :deciding].sum(axis=1) > 0).mean()) > 1 / MAX_FEES_IN_REWARD:
-        raise Invalid(
-            Reason.BAD_EVALUATOR,
-            f"the predecessor's collapsed champion is public, and would win about 1 in {1 / chance:.0f} of this "
-            "project's tests, which miss its failure. Make your evaluator generate the failing inputs more often, or "
-            "use more samples",
+        yield Finding(
+            Rule.UNSEEN_COLLAPSE,
+            f"The predecessor's collapsed champion is public, and would win about 1 in {1 / chance:.0f} of this "
+            "project's tests, which miss its failure.",
+            "Make your evaluator generate the failing inputs more often, or use more samples.",
         )
 
 
@@ -147,7 +147,7 @@ class _PairedTest:
 
     def _run_rounds(self) -> Array:
         file, options = self.file, self.options
-        model = TorchModel(apply_call(self.module, options.call), self.example)
+        model = TorchModel(apply_call(self.module, options.call, options.adapter), self.example)
         signature = find_signature(*observe_calls(file, model))
         declared = limits.read_declared_settings(file)
         metric = None
@@ -169,7 +169,7 @@ class _PairedTest:
 
 
 async def _iter_earlier_models(
-    reader: Reader, champion: PublicModel, warn: Callable[[str], None]
+    reader: Reader, champion: PublicModel, report: Callable[[Finding], None]
 ) -> AsyncIterator[PublicModel]:
     """Yield the other winners and the baselines of a champion's project and its predecessors, newest first.
 
@@ -200,7 +200,7 @@ async def _iter_earlier_models(
             break
     if missing:
         risk = "If such a model beats your baseline, anybody with a copy can be paid for it."
-        warn(f"Could not download and compare {', '.join(missing)}. {risk}")
+        report(Finding(Rule.INCOMPARABLE_PROJECT, f"Could not download and compare {', '.join(missing)}. {risk}"))
 
 
 def _name_model(project_id: ProjectId, index: SubmissionIndex) -> str:

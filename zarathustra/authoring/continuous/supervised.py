@@ -1,6 +1,6 @@
 """Supervised problems: writes `evaluate` from the owner's `generate` and a metric's name, and picks a training loss."""
 
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from typing import Final
 
@@ -10,6 +10,7 @@ import torch
 from zarathustra.authoring.continuous.own_code import EXAMPLE_ROWS, OwnFile, generate_arrays
 from zarathustra.authoring.continuous.torch_model import TorchModel
 from zarathustra.core.errors import Invalid
+from zarathustra.core.findings import Finding, Rule
 from zarathustra.core.reasons import Reason
 from zarathustra.formats.metrics import METRICS, Metric
 from zarathustra.scoring.owner_code.arrays import Array
@@ -74,19 +75,20 @@ def add_evaluate(evaluator: OwnFile, model: TorchModel, data: Sequence[Array], m
     return replace(evaluator, source=f"{evaluator.source.rstrip()}\n{function}")
 
 
-def check_pooled_outputs(evaluator: OwnFile, model: TorchModel, metric: Metric | None) -> list[str]:
+def check_pooled_outputs(evaluator: OwnFile, model: TorchModel, metric: Metric | None) -> Iterator[Finding]:
     """Warn if a metric that averages over classes takes several binary outputs of a sample as two classes."""
     if metric is None or metric.is_mean_loss or not metric.uses_top_class:
-        return []
+        return
     *inputs, target = generate_arrays(evaluator, EXAMPLE_ROWS)
     is_binary = model(*inputs).size == target.size
-    if not is_binary or target[0].size == 1:
-        return []
-    return [
-        f"Your module has {target[0].size:,} binary outputs for each sample. {metric.option} pools them all, and "
-        "averages the F1 of the two classes 0 and 1, which suits a mask. For tags, that also rewards the absent ones, "
-        "and is far above scikit-learn's macro F1. To average over the tags, compute it in evaluate(model, rng)."
-    ]
+    if is_binary and target[0].size > 1:
+        yield Finding(
+            Rule.METRIC_MEANING,
+            f"Your module has {target[0].size:,} binary outputs for each sample. {metric.option} pools them all, and "
+            "averages the F1 of the two classes 0 and 1, which suits a mask. For tags, that also rewards the absent "
+            "ones, and is far above scikit-learn's macro F1.",
+            "To average over the tags, compute it in evaluate(model, rng).",
+        )
 
 
 def choose_training_loss(model: TorchModel, data: Sequence[Array], metric: Metric | None) -> TrainingLoss | None:

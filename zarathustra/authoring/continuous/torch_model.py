@@ -37,7 +37,7 @@ class TorchModel:
         self.module = copy_for_evaluation(module)
         arrays = list_arrays(tuple(example) if isinstance(example, list) else example)
         self.example = tuple(map(to_array, arrays.values()))
-        self.names = _list_parameters(self.module)
+        self.names = list_parameters(self.module)
         self.is_double = get_float_type(module) == torch.float64
 
     def __call__(self, *args: Any, **kwargs: Any) -> Any:
@@ -70,8 +70,15 @@ class TorchModel:
         return [call[name] for name in first], {name: value for name, value in call.items() if name not in first}
 
 
-def apply_call(module: nn.Module, call: Callable[..., Any] | str | None) -> nn.Module:
-    """Return the module that the evaluator calls. `call` is a function of the module and its inputs, or a method."""
+def apply_call(
+    module: nn.Module, call: Callable[..., Any] | str | None, adapter: Callable[..., Any] | None = None
+) -> nn.Module:
+    """Return the module that the evaluator calls. `call` is a function of the module and its inputs, or a method.
+
+    A generated test may put a function of its own, the `adapter`, around the owner's.
+    """
+    if adapter is not None:
+        return replace_forward(apply_call(module, call), adapter)
     if call is None:
         lacks_forward = getattr(module.forward, "__func__", None) is nn.Module.forward
         if lacks_forward and type(module).__call__ is nn.Module.__call__:
@@ -124,7 +131,7 @@ def list_arrays(value: Any) -> dict[Keys, Any]:
     return arrays
 
 
-def _list_parameters(module: nn.Module) -> list[str]:
+def list_parameters(module: nn.Module) -> list[str]:
     """Return the names of the positional parameters of `forward`. Those of `*args` get numbers."""
     parameters = inspect.signature(module.forward).parameters.values()
     names = [one.name for one in parameters if one.kind <= one.POSITIONAL_OR_KEYWORD]

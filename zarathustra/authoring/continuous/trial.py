@@ -2,7 +2,7 @@
 
 import re
 import secrets
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
 from math import inf
 from typing import Final, NamedTuple
@@ -13,6 +13,7 @@ from zarathustra.authoring.continuous.goals import Baseline
 from zarathustra.authoring.continuous.own_code import OwnFile, Repetition, TrialRound, run_repeatedly, run_round
 from zarathustra.authoring.continuous.signature import Signature
 from zarathustra.core.errors import Invalid, Retry
+from zarathustra.core.findings import Finding, Rule
 from zarathustra.core.promotion import MIN_ROUNDS
 from zarathustra.core.reasons import Reason
 from zarathustra.core.sub_seeds import sub_seed
@@ -84,20 +85,24 @@ class OperatorTrial(NamedTuple):
 def score_in_torch(
     evaluator: OwnFile, signature: Signature, metric: str | None, highest_loss: float, count: int = MIN_ROUNDS
 ) -> TorchTrial:
-    """Run the evaluator on a new seed. Raises Invalid if it fails, or if its test data ignore the seed."""
+    """Run the evaluator on a new seed. Raises Invalid if it fails."""
     seed = Seed(secrets.token_bytes(32))
     rounds = []
     for number in range(count):
         rounds.append(run_round(evaluator, signature, get_round_key(seed, number), metric))
         report_rounds(len(rounds), count)
-    first, *others = rounds
-    if all(one.checksum == first.checksum and np.array_equal(one.values, first.values) for one in others):
-        raise Invalid(
-            Reason.BAD_EVALUATOR,
-            "the test data are the same for every seed, so a model could memorize them: generate them with the "
-            "argument `rng`, and set no seed of your own",
-        )
     return TorchTrial(seed, rounds, highest_loss)
+
+
+def check_variety(trial: TorchTrial) -> Iterator[Finding]:
+    """Check that the test data depend on the seed."""
+    first, *others = trial.rounds
+    if all(other.checksum == first.checksum and np.array_equal(other.values, first.values) for other in others):
+        yield Finding(
+            Rule.FIXED_TEST,
+            "The test data are the same for every seed, so a model could memorize them.",
+            "Generate them with the argument `rng`, and set no seed of your own.",
+        )
 
 
 def repeat_trial(
@@ -128,10 +133,7 @@ def _has_drift(repeated: Sequence[Array]) -> bool:
 
 
 async def score_as_operator(artefacts: Artefacts, trial: TorchTrial) -> OperatorTrial:
-    """Score the project's files on the trial's seed, in the sandbox if this machine has one.
-
-    Raises Invalid if that fails, or if the score differs from the one in torch.
-    """
+    """Score the project's files on the trial's seed, in the sandbox if this machine has one. Raises Invalid."""
     files = artefacts.architecture, artefacts.evaluator, artefacts.parameters
     job = ScoringJob(*files, rounds=MIN_ROUNDS, seed=trial.seed, data=artefacts.data, base=artefacts.base)
     stopwatch = Stopwatch()
@@ -144,7 +146,6 @@ async def score_as_operator(artefacts: Artefacts, trial: TorchTrial) -> Operator
         if isinstance(error, Retry) and error.reason not in UNFINISHED:
             raise
         raise explain_failure(error, has_packages=has_packages(artefacts.evaluator)) from error
-    _require_agreement(artefacts, trial, scores)
     if not is_sandboxed:  # this machine also lacks the operators' fast kernels, so torch's time is the better estimate
         seconds = sum(one.seconds + (trial.repeats - 1) * one.evaluate_seconds for one in trial.rounds)
         seconds *= MIN_ROUNDS / len(trial.rounds)
@@ -172,16 +173,18 @@ def compare_means(trial: TorchTrial, measure: Measure, scores: Sequence[Micro]) 
     return float(trial.means.mean()), measure.to_value(measure.average(scores[: len(trial.rounds)]))
 
 
-def _require_agreement(artefacts: Artefacts, trial: TorchTrial, scores: Sequence[Micro]) -> None:
-    measure, scores = artefacts.spec.measure, scores[: len(trial.rounds)]
+def check_agreement(trial: TorchTrial, measure: Measure, scores: Sequence[Micro]) -> Iterator[Finding]:
+    """Check that the operators' scores are those of torch."""
+    scores = scores[: len(trial.rounds)]
     score = measure.average(scores)
     gaps = np.array([measure.to_value(one) for one in scores]) - trial.means
     rounding = abs(measure.factor) / ONE + ROUNDING * abs(measure.to_value(score) - measure.offset)
     # A chaotic simulation amplifies rounding errors, but in no particular direction. This allows four standard errors.
     if abs(gaps.mean()) > rounding + gaps.std():
-        raise Invalid(
-            Reason.BAD_EVALUATOR,
-            f"your module's {measure.name} is {trial.means.mean():.6g} in torch, but operators would find "
+        yield Finding(
+            Rule.OPERATORS_DISAGREE,
+            f"Your module's {measure.name} is {trial.means.mean():.6g} in torch, but operators would find "
             f"{measure.to_value(score):.6g}. They compute the model in float32, one sample at a time, and keep no "
-            "state between calls. If your code loops over a set, sort it first, because its order can differ",
+            "state between calls.",
+            "If your code loops over a set, sort it first, because its order can differ.",
         )

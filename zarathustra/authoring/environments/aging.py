@@ -10,11 +10,10 @@ from dataclasses import dataclass, replace
 from itertools import cycle, islice
 from typing import Any, Final
 
-from zarathustra.authoring.environments.independence import REMEMBERS, Source, compare_sources
+from zarathustra.authoring.environments.independence import FORGET, REMEMBERS, Source, compare_sources
 from zarathustra.authoring.environments.playing import Player, take_within
 from zarathustra.authoring.environments.unseeded import drop_seeds
-from zarathustra.core.errors import Invalid
-from zarathustra.core.reasons import Reason
+from zarathustra.core.findings import Finding, Rule
 
 SECONDS: Final = 1.5  # of CPU time
 MAX_EPISODES: Final = 20_000
@@ -47,10 +46,10 @@ class Aged:
         return env
 
 
-def require_no_aging(player: Player, source: Source) -> None:
-    """Raise Invalid if many episodes with random actions change the later ones."""
+def check_aging(player: Player, source: Source) -> Iterator[Finding]:
+    """Check that many episodes with random actions do not change the later ones."""
     new = drop_seeds(source, sets_generator=True)  # a seed may restart the state
     # The warm-up makes the last action the same, which sticky actions would repeat.
     comparing = replace(player, steps=min(player.steps, COMPARED_STEPS), warms_up=True)
     if difference := compare_sources(comparing, new, Aged(player, new), range(COMPARED_EPISODES)):
-        raise Invalid(Reason.BAD_ARGUMENT, REMEMBERS.format(subject=difference.subject))
+        yield Finding(Rule.DEPENDENT_EPISODES, REMEMBERS.format(subject=difference.subject), FORGET)

@@ -14,8 +14,9 @@ import numpy as np
 
 from zarathustra.authoring.continuous.model_source import find_source
 from zarathustra.authoring.environments.factory import build_environment
+from zarathustra.authoring.environments.masks import has_masks
 from zarathustra.converters.loading import summarize
-from zarathustra.converters.modules.policies import MASKED, RECURRENT, can_sample
+from zarathustra.converters.modules.policies import can_sample, uses_masks
 from zarathustra.converters.modules.vec_envs import find_vec_normalize
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
@@ -29,7 +30,11 @@ ALGORITHMS: Final = {
     "target_entropy": "SAC",
     "policy_delay": "TD3",
 }
-UNSUPPORTED_MODULES: Final = {"sb3_contrib.common.maskable.": MASKED, "sb3_contrib.common.recurrent.": RECURRENT}
+# These have the hyperparameters of PPO, so the modules of their policies tell them apart.
+CONTRIB_ALGORITHMS: Final = {
+    "sb3_contrib.common.maskable.": "MaskablePPO",
+    "sb3_contrib.common.recurrent.": "RecurrentPPO",
+}
 # The replay buffer serves only training. That of HER cannot even be built without an environment.
 NO_REPLAY_BUFFER: Final[dict[str, Any]] = {"buffer_size": 1, "replay_buffer_class": None, "replay_buffer_kwargs": {}}
 
@@ -49,6 +54,9 @@ def validate_model(model: Any, env: Any, *, sample: bool) -> None:
             f"the model observes {model.observation_space}, but `env` gives {env.observation_space}. Pass a function "
             "that builds the environment with all its wrappers, and with FrameStackObservation for VecFrameStack",
         )
+    if uses_masks(model.policy) and not has_masks(env):
+        why = f"a {type(model).__name__} model needs action masks, but `env` has no method `action_masks()`"
+        raise Invalid(Reason.BAD_ARGUMENT, f"{why}. Pass a function that builds the environment with its ActionMasker")
     if sample and not can_sample(model.policy):
         why = f"this {type(model).__name__} model has no distribution from which each action is drawn independently"
         raise Invalid(Reason.BAD_ARGUMENT, f"{why}, so leave out `sample`")
@@ -80,6 +88,8 @@ def describe_model(model: Any, call: object) -> str:
     if settings:
         arguments.append(f"policy_kwargs={_write_setting(settings)}")
     version = import_module("stable_baselines3").__version__
+    if type(model).__module__.startswith("sb3_contrib."):
+        version += " and sb3-contrib"
     return (
         f"{SOURCE_HEADER} {version}. With make_env from evaluator.py, it is:\n"
         f"# {type(model).__name__}({', '.join(arguments)})\n\n{find_source(model.policy, call)}"
@@ -99,12 +109,11 @@ def load_saved_model(path: Path, statistics: Path | None, env: Any) -> Any:
     try:
         with ZipFile(path) as archive:
             name = _name_algorithm(json.loads(archive.read("data")))
-        library, vec_env = import_module("stable_baselines3"), import_module("stable_baselines3.common.vec_env")
+        library = import_module("sb3_contrib" if name in CONTRIB_ALGORITHMS.values() else "stable_baselines3")
+        vec_env = import_module("stable_baselines3.common.vec_env")
         build = partial(build_environment, env)
         venv = statistics and vec_env.VecNormalize.load(statistics, vec_env.DummyVecEnv([build]))
         return getattr(library, name).load(path, venv, device="cpu", custom_objects=deepcopy(NO_REPLAY_BUFFER))
-    except Invalid:
-        raise
     except Exception as error:  # unpickling may raise anything
         why = f"{path.name} cannot be loaded as a model of Stable-Baselines3: {summarize(error)}"
         raise Invalid(Reason.BAD_ARGUMENT, why) from error
@@ -113,10 +122,11 @@ def load_saved_model(path: Path, statistics: Path | None, env: Any) -> Any:
 def _name_algorithm(saved: Mapping[str, Any]) -> str:
     """Return the algorithm of a saved model's attributes, in which each pickled class also names its module."""
     modules = [str(value.get("__module__")) for value in saved.values() if isinstance(value, dict)]
-    for prefix, why in UNSUPPORTED_MODULES.items():
+    for prefix, algorithm in CONTRIB_ALGORITHMS.items():
         if any(module.startswith(prefix) for module in modules):
-            raise Invalid(Reason.BAD_ARGUMENT, why)
+            return algorithm
     name = next((name for key, name in ALGORITHMS.items() if key in saved), None)
     if name is None or any(module.startswith("sb3_contrib.") for module in modules):
-        raise ValueError(f"it is none of {', '.join(ALGORITHMS.values())}; load it in Python instead")
+        known = [*ALGORITHMS.values(), *CONTRIB_ALGORITHMS.values()]
+        raise ValueError(f"it is none of {', '.join(known)}; load it in Python instead")
     return name

@@ -1,5 +1,6 @@
 """Finds the counters of a live environment by watching its objects, and moves them ahead. It reads no source."""
 
+import sys
 from collections import deque
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import suppress
@@ -12,8 +13,12 @@ from typing import Any, Final
 import numpy as np
 
 from zarathustra.authoring.environments.playing import take_within
-from zarathustra.authoring.environments.variables import LIBRARIES, NUMBERS
 
+# The objects of these packages hold no state of the owner's.
+LIBRARIES: Final = frozenset(
+    {"gymnasium", "stable_baselines3", "sb3_contrib", "numpy", "scipy", "zarathustra", *sys.stdlib_module_names}
+)
+NUMBERS: Final = (int, float, np.number)
 MAX_OBJECTS: Final = 20_000
 MAX_MEMBERS: Final = 1_024  # a larger container is a table or a log, of which only the length is watched
 ADDED_ITEMS: Final = 3_000  # to a history, whose mean the environment may compute in every step

@@ -17,7 +17,7 @@ from zarathustra.authoring.continuous.own_code import OwnFile
 from zarathustra.authoring.continuous.packing.installed import importing_beside
 from zarathustra.authoring.continuous.torch_model import apply_call
 from zarathustra.authoring.environments.algorithms import describe_model, validate_model
-from zarathustra.authoring.environments.checks import score_original, validate_environment
+from zarathustra.authoring.environments.checks import check_environment, score_original
 from zarathustra.authoring.environments.episodes import Episodes
 from zarathustra.authoring.environments.evaluator import PATH, write_test
 from zarathustra.authoring.environments.factory import build_environment
@@ -27,6 +27,7 @@ from zarathustra.converters.modules import ConvertedModule
 from zarathustra.converters.modules.policies import Policy
 from zarathustra.converters.modules.vec_envs import check_wrappers, validate_statistics, validate_wrappers
 from zarathustra.core.errors import Invalid
+from zarathustra.core.findings import Finding, Refusal, Rule, has_error
 from zarathustra.core.reasons import Reason
 from zarathustra.files.sb3 import is_sb3_model
 from zarathustra.formats.architecture import parse_architecture
@@ -66,9 +67,9 @@ async def create_from_model(
     before = {name: tensor.clone() for name, tensor in module.state_dict().items()} if module is not model else {}
     try:
         if isinstance(test, Path):
-            draft = await create_project(folder, module, example, test, options, network, connect)
             if module is not model:  # only the owner knows whether its evaluator repeats what a wrapper does
-                draft = replace(draft, warnings=[*check_wrappers(model), *draft.warnings])
+                options = replace(options, findings=Finding.each(Rule.IGNORED_WRAPPER, check_wrappers(model)))
+            draft = await create_project(folder, module, example, test, options, network, connect)
         else:
             with _showing_warnings_once():
                 draft = await _create_for_environment(folder, model, module, example, test, options, network, connect)
@@ -117,10 +118,11 @@ async def _create_for_environment(
             validate_model(model, made, sample=task.episodes.sample)
         test = write_test(task.env, made, task.episodes, apply_call(module, options.call), example, packages)
         options.progress("checking that episodes are independent")
-        validate_environment(test, make)
-        if options.after is None:  # a successor's baseline is the champion
+        findings = check_environment(test, make)
+        if options.after is None and not has_error(findings):  # a successor's baseline is the champion
             options.progress("scoring the model in your own environment")
-            own_returns = score_original(model, test, make, task.episodes)
+            own_returns, about_model = score_original(model, test, make, task.episodes)
+            findings += about_model
 
     def fit_evaluator(_traced: OwnFile, converted: ConvertedModule) -> OwnFile:
         nonlocal test
@@ -129,6 +131,8 @@ async def _create_for_environment(
 
     options = replace(
         options,
+        findings=[*findings, *test.findings],
+        adapter=test.agent.adapter,
         fit_evaluator=fit_evaluator,
         metric=options.metric or (METRIC if options.after is None else None),
         higher_is_better=True,
@@ -138,16 +142,16 @@ async def _create_for_environment(
     )
     try:
         draft = await create_project(folder, module, example, test.file, options, network, connect)
-    except Invalid as error:
-        # Its advice is about an evaluator, which the owner has not written.
-        if "the same for every seed" in error.message:
-            raise Invalid(error.reason, FIXED_EPISODES) from error
-        raise
-    notes = {"env": test.summary}
+    except Refusal as refusal:
+        # The remedy for a fixed test is about an evaluator, which the owner has not written.
+        reworded = [FIXED_EPISODES if finding.rule is Rule.FIXED_TEST else finding for finding in refusal.findings]
+        raise Refusal(reworded, refusal.warnings) from refusal.__cause__
+    notes = dict(test.notes)
     if own_returns:
         notes["your score"] = describe_score(own_returns, draft.operator_score)
     notes |= draft.notes
-    return replace(draft, notes=notes, warnings=[*test.warnings, *draft.warnings])
+    del notes["limits"]  # the owner of an environment does not call the model
+    return replace(draft, notes=notes)
 
 
 def _validate_arguments(module: Any, task: EnvironmentTask, options: ContinuousOptions) -> None:

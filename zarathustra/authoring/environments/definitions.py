@@ -25,9 +25,20 @@ from zarathustra.core.reasons import Reason
 
 USE_PACKAGES: Final = "Move the environment into a module of its own, and name that in `packages`"
 MAX_LITERAL_ELEMENTS: Final = 4096
-MONITOR_STAND_IN: Final = """\
+# These wrappers import torch, so an evaluator gets code that does the same. The keys are their modules and names.
+STAND_INS: Final = {
+    ("stable_baselines3.common.monitor", "Monitor"): """\
 def {name}(env, *arguments, **options):
-    return env  # the Monitor of Stable-Baselines3 only keeps a log"""
+    return env  # the Monitor of Stable-Baselines3 only keeps a log""",
+    ("sb3_contrib.common.wrappers.action_masker", "ActionMasker"): """\
+class {name}(gymnasium.Wrapper):  # in place of sb3-contrib's, which needs torch
+    def __init__(self, env, action_mask_fn):
+        super().__init__(env)
+        self.compute_mask = getattr(env, action_mask_fn) if isinstance(action_mask_fn, str) else action_mask_fn
+
+    def action_masks(self):
+        return self.compute_mask(self.env)""",
+}
 
 
 class Definitions:
@@ -39,7 +50,7 @@ class Definitions:
     def __init__(self, scripts: Collection[str], reserved: Collection[str]) -> None:
         self.imports: set[str] = set()
         self.statements: list[str] = []
-        self.ignores_monitor = False
+        self.stand_ins: set[str] = set()  # the names of the wrappers that have one
         self._scripts, self._reserved = scripts, reserved
         self._values: dict[str, Any] = {}
 
@@ -70,9 +81,9 @@ class Definitions:
         origin = getattr(value, "__module__", None)
         if isinstance(value, ModuleType):
             self.imports.add(_add_alias(f"import {value.__name__}", value.__name__, bound))
-        elif origin == "stable_baselines3.common.monitor" and getattr(value, "__name__", "") == "Monitor":
-            self.statements.append(MONITOR_STAND_IN.format(name=bound))
-            self.ignores_monitor = True
+        elif inspect.isclass(value) and (stand_in := STAND_INS.get((value.__module__, value.__name__))):
+            self.statements.append(stand_in.format(name=bound))
+            self.stand_ins.add(value.__name__)
         elif origin in self._scripts and (inspect.isclass(value) or inspect.isfunction(inspect.unwrap(value))):
             self._copy(bound, inspect.unwrap(value))
         elif home := _find_public_module(value):

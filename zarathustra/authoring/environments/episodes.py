@@ -13,7 +13,8 @@ class Episodes:
 
     Attributes:
         count: The episodes in one round. By default up to 128, fewer in a slow environment.
-        max_steps: The step at which an episode is truncated. It is required if the environment has no time limit.
+        max_steps: The step at which an episode is truncated. By default the environment's own limit. Without one,
+            creation plays some episodes, and chooses a limit if all of them end.
         sample: Whether actions are sampled, with the round's generator. By default, the policy takes its best action.
         differs_from_training: Whether `env` is meant to differ from the environment in which a Stable-Baselines3 model
             was trained, as after reward shaping. By default, a difference is refused.

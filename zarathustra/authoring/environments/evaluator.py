@@ -6,26 +6,29 @@ outlives an episode thus counts as it does for the owner, even if only a challen
 
 import json
 import re
-from collections.abc import Callable, Collection, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
+from contextlib import contextmanager
+from copy import deepcopy
 from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
 from typing import Any, Final
 
-import numpy as np
 from torch import nn
 
 from zarathustra.authoring.continuous.own_code import OwnFile
-from zarathustra.authoring.continuous.torch_model import TorchModel
 from zarathustra.authoring.environments import actions, rollouts
 from zarathustra.authoring.environments.episodes import Episodes
-from zarathustra.authoring.environments.factory import Environment, write_factory
+from zarathustra.authoring.environments.factory import Environment, build_environment, write_factory
+from zarathustra.authoring.environments.masks import apply_masks
+from zarathustra.authoring.environments.playing import Player
 from zarathustra.authoring.environments.sources import PublishedCode
-from zarathustra.authoring.environments.wrappers import find_time_limit, require_no_statistics
-from zarathustra.core.errors import Invalid
-from zarathustra.core.reasons import Reason
+from zarathustra.authoring.environments.time_limits import TimeLimit, choose_time_limit
+from zarathustra.authoring.environments.wrappers import find_time_limit
+from zarathustra.core.findings import Finding
 from zarathustra.formats.architecture import Architecture
 
+RANDOM_ACTIONS: Final = 256
 PATH: Final = Path("evaluator.py")
 EVALUATOR: Final = '''\
 """The mean return of a policy in {name}, over new episodes of up to {steps:,} steps. {manner}"""
@@ -39,25 +42,21 @@ COPIES = {copies}  # of the environment, each of which plays its episodes in tur
 STEPS = {steps}
 
 
-def stack_observations(observations):
-    return {batch}
-
-
-def choose_actions(model, observations, space, rng):
-    batch, count = stack_observations(observations), len(observations)
-    {choice}
+{functions}
 
 
 def play_episodes(env, numbers, seed, returns):
-    """Play episodes in one environment, and add up their rewards. Yields each observation, and is sent its action."""
+    """Play episodes in one environment, and add up their rewards. Yields a policy's inputs, and is sent its outputs."""
     for number in numbers:
         if number < COPIES:
             observation, _ = env.reset(seed=seed + number)
         else:
             env.np_random = np.random.default_rng(seed + number)  # so all models meet the same episodes
             observation, _ = env.reset()
+        state = None
         for _ in range(STEPS):
-            observation, reward, terminated, truncated, _ = env.step((yield observation))
+            action, state = yield observation, read_mask(env), state
+            observation, reward, terminated, truncated, _ = env.step(action)
             returns[number] += float(reward)
             if terminated or truncated:
                 break
@@ -70,10 +69,10 @@ def evaluate(model, rng):
     players = [play_episodes(env, range(first, EPISODES, COPIES), seed, returns) for first, env in enumerate(envs)]
     running = {{player: next(player) for player in players}}
     while running:
-        actions = choose_actions(model, list(running.values()), envs[0].action_space, rng)
-        for player, action in zip(list(running), actions):
+        actions, states = choose_actions(model, *zip(*running.values()), envs[0].action_space, rng)
+        for player, action, state in zip(list(running), actions, states):
             try:
-                running[player] = player.send(action)
+                running[player] = player.send((action, state))
             except StopIteration:
                 del running[player]
     return np.array(returns)
@@ -85,26 +84,27 @@ class EnvironmentTest:
     """An environment's evaluator, whose rounds have `count` episodes of up to `steps` steps, and the owner's model."""
 
     code: PublishedCode
-    functions: Mapping[str, Callable[..., Any]]  # the evaluator's own
-    model: TorchModel
-    action_space: Any
+    agent: actions.Agent
     count: int
     steps: int
-    summary: str
+    notes: Mapping[str, str]
     longest_round_seconds: float
-    warnings: Sequence[str]
+    findings: Sequence[Finding]
     fit_budget: Callable[[Architecture], "EnvironmentTest"]  # sizes the test again, once the model's price is known
 
     @property
     def file(self) -> OwnFile:
         return self.code.file
 
-    def stack_observations(self, observations: Sequence[Any]) -> Any:
-        return self.functions["stack_observations"](observations)
+    @property
+    def player(self) -> Player:
+        return _build_player(self.agent, self.steps)
 
-    def act(self, observation: Any, rng: np.random.Generator) -> Any:
-        """Return the action that the evaluator takes for the model."""
-        return self.functions["choose_actions"](self.model, [observation], self.action_space, rng)[0]
+    @contextmanager
+    def open_published(self, attempt: int) -> Iterator[Callable[[], Any]]:
+        """Yield the evaluator's `make_env`, with the masks that the checks need."""
+        with self.code.opening("make_env", attempt) as make:
+            yield apply_masks(make, self.agent.masked_space)
 
 
 def write_test(
@@ -112,46 +112,57 @@ def write_test(
 ) -> EnvironmentTest:
     """Return the test of a module in `env`, of which `made` is an instance. Raises Invalid if they do not fit."""
     name, own_limit = _name_environment(made), find_time_limit(made)
-    require_no_statistics(made)
     actions.validate_spaces(made)
-    if not (limits := [int(limit) for limit in (own_limit, episodes.max_steps) if limit]):
-        why = f"{name} has no time limit, so a good policy's episode may never end"
-        remedy = "Pass `episodes=zarathustra.Episodes(max_steps=…)`, or give `project init` the option --max-steps"
-        raise Invalid(Reason.BAD_ARGUMENT, f"{why}. {remedy}")
-    steps = min(limits)
+    agent = actions.write_agent(made, module, example, sample=episodes.sample)
+    if limits := [int(limit) for limit in (own_limit, episodes.max_steps) if limit]:
+        limit = TimeLimit(min(limits))
+    else:
+        make = apply_masks(partial(build_environment, env), agent.masked_space)
+        limit = choose_time_limit(_build_player(agent, steps=0), make, name)
+    steps = limit.steps
     factory, registered_id = write_factory(env, made, packages, None if steps == own_limit else steps)
-    cost = rollouts.measure_cost(OwnFile(PATH, factory), steps)
-    choice, model = actions.write_choice(made, module, example, sample=episodes.sample)
+    cost = rollouts.measure_cost(OwnFile(PATH, factory), steps, agent.masked_space)
     write_source = partial(
         EVALUATOR.format,
         name=name,
         quoted_name=json.dumps(name),
-        manner="Its actions are sampled." if episodes.sample else "It always takes its best action.",
+        manner=_describe_manner(agent, episodes),
         factory=factory,
         steps=steps,
-        batch=actions.write_batch(made.observation_space),
-        choice="\n    ".join(choice),
+        functions=agent.source,
     )
-    action_space = made.action_space
 
     def build(architecture: Architecture | None) -> EnvironmentTest:
         size = cost.choose_round(episodes.count, architecture)
         source = write_source(count=size.episodes, copies=size.copies)
         file = OwnFile(PATH, source, settings={"CALLS": cost.count_calls(size)})
+        notes = {"env": f"{name}{' with its action masks' if agent.has_masks else ''}; {_describe_round(size, steps)}"}
+        if limit.note:
+            notes["max_steps"] = limit.note
         return EnvironmentTest(
             code=PublishedCode(file, packages, registered_id),
-            functions=file.run_seeded(bytes(16), lambda names, _rng: names),
-            model=model,
-            action_space=action_space,
+            agent=agent,
             count=size.episodes,
             steps=steps,
-            summary=f"{name}; {_describe_round(size, steps)}",
+            notes=notes,
             longest_round_seconds=cost.estimate_round_seconds(size),
-            warnings=cost.check_margin(size),
+            findings=cost.check_margin(size),
             fit_budget=build,
         )
 
     return build(None)
+
+
+def _build_player(agent: actions.Agent, steps: int) -> Player:
+    space = deepcopy(agent.action_space)  # the environment may draw from the original
+    space.seed(0)
+    return Player([space.sample() for _ in range(RANDOM_ACTIONS)], agent.act, steps)
+
+
+def _describe_manner(agent: actions.Agent, episodes: Episodes) -> str:
+    action = "legal action" if agent.has_masks else "action"
+    manner = f"Its {action}s are sampled." if episodes.sample else f"It always takes its best {action}."
+    return f"{manner} Its state is zero at the start of each episode." if agent.is_recurrent else manner
 
 
 def _describe_round(size: rollouts.Round, steps: int) -> str:

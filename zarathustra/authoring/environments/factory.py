@@ -15,7 +15,7 @@ Environment = str | Callable[[], Any]
 
 # The evaluator's own names, and those that creation reads from it.
 RESERVED: Final = (
-    *("make_env", "evaluate", "generate", "stack_observations", "choose_actions", "play_episodes"),
+    *("make_env", "evaluate", "generate", "stack_observations", "read_mask", "choose_actions", "play_episodes"),
     *("ENVIRONMENT", "EPISODES", "COPIES", "STEPS"),
     *("CALLS", "SAMPLES", "LOSS_RANGE", "DIFFERENCE_RANGE", "HANDLES_NON_FINITE"),
 )
@@ -64,7 +64,7 @@ def write_factory(
         expression = function.removeprefix("lambda: ") if function.startswith("lambda: ") else f"({function})()"
         expression = f"{function}()" if function.isidentifier() else expression
     registration = _write_registration(made.unwrapped.spec, definitions, scripts)
-    require_no_library_wrapper(made, ignores_monitor=definitions.ignores_monitor)
+    require_no_library_wrapper(made, definitions.stand_ins)
     if time_limit is not None:
         expression = f"gymnasium.wrappers.TimeLimit({expression}, {time_limit})"
     imports = sorted(definitions.imports, key=lambda line: ("__future__" not in line, line.startswith("from"), line))

@@ -1,7 +1,7 @@
 """Checks that an episode depends on its seed and its actions alone, because each round starts with new environments.
 
 The checks play the owner's environment and compare records. A counter that changes nothing passes. State that these
-episodes never change is left to `carry_over`, and to the rounds themselves, which reuse their environments.
+episodes never change is left to `replay`, and to the rounds themselves, which reuse their environments.
 """
 
 from collections.abc import Callable, Iterable, Iterator
@@ -19,7 +19,7 @@ from zarathustra.authoring.environments.differences import (
     find_difference,
 )
 from zarathustra.authoring.environments.playing import POLICY_EPISODES, Player, Records, seed_globals, take_within
-from zarathustra.core.errors import Invalid
+from zarathustra.core.findings import Finding, Rule
 from zarathustra.core.reasons import Reason
 
 # Opens a function that builds environments. Its argument, an attempt's number, seeds the generators that have no seed.
@@ -32,27 +32,29 @@ MAX_COPIES: Final = 16
 MAX_STICKY_SHARE: Final = 0.4
 
 SEED_EVERYTHING: Final = (
-    "In `reset`, call `super().reset(seed=seed)`, draw the start from `self.np_random`, and set all other state again"
+    "In `reset`, call `super().reset(seed=seed)`, draw the start from `self.np_random`, and set all other state again."
 )
 KEEP_CURRICULUM_OUT: Final = (
-    "Keep a curriculum in a wrapper that only your training uses, and give `env` the level that you pay for, or draw "
-    "the level from `self.np_random`"
+    "Keep a curriculum in a wrapper that only your training uses, and give `env` the level that you pay for."
 )
-FIXED_EPISODES: Final = (
-    f"the environment plays the same episode for every seed, so a policy could memorize it. {SEED_EVERYTHING}"
+FIXED_EPISODES: Final = Finding(
+    Rule.FIXED_TEST,
+    "The environment plays the same episode for every seed, so a policy could memorize it.",
+    SEED_EVERYTHING,
 )
 REMEMBERS: Final = (
-    "the environment gives other {subject} for the same seed and actions when it is new than when it is reused. It "
+    "The environment gives other {subject} for the same seed and actions when it is new than when it is reused. It "
     "keeps something from its constructor or from earlier episodes, such as a counter, a curriculum, running "
     "statistics or a generator with a fixed seed. Operators build a new one for each round, so you would pay for "
-    "its first episodes only. If actions should affect later episodes, as with a stock that can be used up, make the "
-    f"whole sequence one episode. {KEEP_CURRICULUM_OUT}. Otherwise, call `super().reset(seed=seed)` in `reset`, draw "
-    "the start from `self.np_random`, and set all other state again"
+    "its first episodes only."
+)
+FORGET: Final = (
+    f"{SEED_EVERYTHING} {KEEP_CURRICULUM_OUT} If actions should affect later episodes, make the whole sequence one "
+    "episode."
 )
 SHARES_STATE: Final = (
-    "copies of the environment share state, such as a global, a class attribute, a default argument or a generator "
-    "with a fixed seed: its {subject} change when episodes run side by side, as they do for operators. Keep all state "
-    "in `self`, and draw from `self.np_random`"
+    "Copies of the environment share state, such as a global, a class attribute, a default argument or a generator "
+    "with a fixed seed: its {subject} change when episodes run side by side, as they do for operators."
 )
 
 
@@ -91,17 +93,19 @@ def compare_sources(player: Player, first: Source, second: Source, numbers: Iter
     return find_difference(expected, play_second(expected, 0), play_first, play_second)
 
 
-def require_independent_episodes(player: Player, source: Source, episodes_in_round: int) -> None:
-    """Raise Invalid unless one reused environment plays the same episodes as new ones side by side."""
+def check_independence(player: Player, source: Source, episodes_in_round: int) -> Iterator[Finding]:
+    """Check that one reused environment plays the same episodes as new ones side by side."""
     copies = min(episodes_in_round, MAX_COPIES)
     if (difference := _compare_reused_with_new(player, source, copies)) is None:
         return
     may_be_sticky = difference.share <= MAX_STICKY_SHARE and STARTS not in difference.subjects
     if may_be_sticky and not _compare_reused_with_new(replace(player, warms_up=True), source, copies):
         return
-    is_shared = copies > 1 and not _compare_reused_with_new(player, source, 1)
-    why = SHARES_STATE if is_shared else REMEMBERS
-    raise Invalid(Reason.BAD_ARGUMENT, why.format(subject=difference.subject))
+    if copies > 1 and not _compare_reused_with_new(player, source, 1):
+        remedy = "Keep all state in `self`, and draw from `self.np_random`."
+        yield Finding(Rule.DEPENDENT_EPISODES, SHARES_STATE.format(subject=difference.subject), remedy)
+    else:
+        yield Finding(Rule.DEPENDENT_EPISODES, REMEMBERS.format(subject=difference.subject), FORGET)
 
 
 def _compare_reused_with_new(player: Player, source: Source, copies: int) -> Difference | None:
@@ -112,8 +116,8 @@ def _compare_reused_with_new(player: Player, source: Source, copies: int) -> Dif
     return find_difference(expected, found, reused, new)
 
 
-def require_varied_episodes(player: Player, source: Source) -> None:
-    """Raise Invalid if other seeds change no episode."""
+def check_variety(player: Player, source: Source) -> Iterator[Finding]:
+    """Check that other seeds change some episode."""
 
     def play(numbers: Iterable[int], attempt: int) -> Records:
         shifted = replace(player, first_seed=2 * POLICY_EPISODES * attempt, seeds_globals=False)
@@ -126,15 +130,16 @@ def require_varied_episodes(player: Player, source: Source) -> None:
         expected = play(numbers, 0)
         if not are_equal(expected, play(expected, 1)):
             return
-    raise Invalid(Reason.BAD_EVALUATOR, FIXED_EPISODES)
+    yield FIXED_EPISODES
 
 
-def require_same_environment(player: Player, original: Source, published: Source) -> None:
-    """Raise Invalid unless the published source builds an environment that behaves like the owner's."""
+def check_published_source(player: Player, original: Source, published: Source) -> Iterator[Finding]:
+    """Check that the published source builds an environment that behaves like the owner's."""
     if difference := compare_sources(player, original, published, plan_episodes(effort=0.25)):
-        raise Invalid(
+        yield Finding(
+            Rule.ALTERED_TEST,
+            f"The environment behaves differently when it is built from its source alone: its {difference.subject} "
+            "change. Your program probably changes an object or a class after defining it.",
+            "Make that change inside the function that you pass as `env`.",
             Reason.BAD_ARGUMENT,
-            f"the environment behaves differently when it is built from its source alone: its {difference.subject} "
-            "change. Your program probably changes an object or a class after defining it: make that change inside "
-            "the function that you pass as `env`",
         )

@@ -1,6 +1,6 @@
 """Scores the owner's original model in the original environment, one episode after the other, as its library does."""
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import closing
 from math import ceil
 from typing import Any, Final
@@ -11,12 +11,15 @@ import torch
 from zarathustra.authoring.environments.differences import have_different_means, is_below, is_far_below, is_recovered
 from zarathustra.authoring.environments.evaluator import EnvironmentTest
 from zarathustra.authoring.environments.independence import SEED_EVERYTHING
+from zarathustra.authoring.environments.masks import split_mask
 from zarathustra.authoring.environments.playing import Act, seed_globals, take_within
 from zarathustra.authoring.environments.sources import opening
 from zarathustra.authoring.environments.training_environment import IF_MEANT
 from zarathustra.converters.modules.vec_envs import RESTORE, find_vec_normalize, may_lack_statistics
 from zarathustra.core.errors import Invalid
+from zarathustra.core.findings import Finding, Rule
 from zarathustra.core.reasons import Reason
+from zarathustra.scoring.owner_code.arrays import Array
 
 SECONDS: Final = 0.8  # of CPU time
 MIN_EPISODES: Final = 5
@@ -28,13 +31,19 @@ def predict_with(model: Any, test: EnvironmentTest, *, sample: bool) -> Act:
     """Return the library's own `predict`, behind the model's VecNormalize, whose statistics stay as they are."""
     vec_normalize = find_vec_normalize(model)
 
-    def act(observation: Any, _rng: np.random.Generator) -> Any:
-        batch = test.stack_observations([observation])
+    def act(observation: Any, mask: Array | None, state: Any, _rng: np.random.Generator) -> tuple[Any, Any]:
+        batch = test.agent.stack_observations([observation])
         if vec_normalize:
             batch = vec_normalize.normalize_obs(_transpose_images(batch, vec_normalize.observation_space))
-        return model.predict(batch, deterministic=not sample)[0][0]
+        return _predict(model, batch, mask, state, sample=sample)
 
     return act
+
+
+def _predict(model: Any, batch: Any, mask: Array | None, state: Any, *, sample: bool) -> tuple[Any, Any]:
+    masks = {} if mask is None else {"action_masks": mask[None]}
+    actions, state = model.predict(batch, state, deterministic=not sample, **masks)
+    return actions[0], state
 
 
 def _transpose_images(batch: Any, space: Any) -> Any:
@@ -59,37 +68,39 @@ def play_sequentially(make: Callable[[], Any], act: Act, steps: int) -> list[flo
 
 def _play_episode(env: Any, seed: int | None, act: Act, rng: np.random.Generator, steps: int) -> float:
     observation, _ = env.reset(seed=seed)
-    total = 0.0
+    total, state = 0.0, None
     for _ in range(steps):
-        observation, reward, terminated, truncated, _ = env.step(act(observation, rng))
+        action, state = act(*split_mask(observation), state, rng)
+        observation, reward, terminated, truncated, _ = env.step(action)
         total += float(reward)
         if terminated or truncated:
             break
     return total
 
 
-def require_same_score(returns: Sequence[float], test: EnvironmentTest) -> None:
-    """Raise Invalid if the evaluator's rounds clearly give the model another mean than these sequential returns."""
+def check_same_score(returns: Sequence[float], test: EnvironmentTest) -> Iterator[Finding]:
+    """Check that the evaluator's rounds give the model the mean of these sequential returns, up to chance."""
     in_rounds: list[float] = []
     for number in take_within(SECONDS / 4, range(ceil(MAX_EPISODES / test.count)), ceil(MIN_EPISODES / test.count)):
         if len(in_rounds) >= len(returns):  # more would hardly sharpen the comparison
             break
         with test.code.opening("evaluate", number) as evaluate:
             seed_globals(number, 0)
-            in_rounds += evaluate(test.model, np.random.default_rng(number)).tolist()
+            in_rounds += evaluate(test.agent.model, np.random.default_rng(number)).tolist()
     if have_different_means(returns, in_rounds):
-        raise Invalid(
-            Reason.BAD_ARGUMENT,
-            f"your model's mean return is {np.mean(returns):.4g} when one environment plays episode after episode, but "
-            f"{np.mean(in_rounds):.4g} for operators, who build a new one for each round. The "
-            f"environment probably remembers earlier episodes, or treats a seed specially. {SEED_EVERYTHING}",
+        yield Finding(
+            Rule.DEPENDENT_EPISODES,
+            f"Your model's mean return is {np.mean(returns):.4g} when one environment plays episode after episode, but "
+            f"{np.mean(in_rounds):.4g} for operators, who build a new one for each round. The environment probably "
+            "remembers earlier episodes, or treats a seed specially.",
+            SEED_EVERYTHING,
         )
 
 
-def require_recorded_score(
+def check_recorded_score(
     model: Any, returns: Sequence[float], make: Callable[[], Any], test: EnvironmentTest
-) -> None:
-    """Raise Invalid if a model does far worse than its training has recorded, or worse for lack of its statistics.
+) -> Iterator[Finding]:
+    """Object to a model that does far worse than its training has recorded, or worse for lack of its statistics.
 
     A moderate loss alone proves nothing, because the last updates of a DQN often cause one.
     """
@@ -110,10 +121,11 @@ def require_recorded_score(
         cause = "It recovers on standardized observations, so it has lost its VecNormalize"
     else:
         return
-    raise Invalid(
-        Reason.BAD_ARGUMENT,
-        f"the model's mean return in `env` is {np.mean(returns):.4g}, but it recorded {np.mean(recorded):.4g} at the "
-        f"end of its training. {cause}. {RESTORE}. {IF_MEANT}",
+    yield Finding(
+        Rule.BELOW_TRAINING_RECORD,
+        f"The model's mean return in `env` is {np.mean(returns):.4g}, but it recorded {np.mean(recorded):.4g} at the "
+        f"end of its training. {cause}.",
+        f"{RESTORE}. {IF_MEANT}",
     )
 
 
@@ -132,13 +144,13 @@ def _predict_standardized(model: Any, test: EnvironmentTest) -> Act:
         running.update(batch)
         return ((batch - running.mean) / np.sqrt(running.var + 1e-8)).clip(-10, 10).astype(np.float32)
 
-    def act(observation: Any, _rng: np.random.Generator) -> Any:
-        return model.predict(standardize(test.stack_observations([observation])), deterministic=True)[0][0]
+    def act(observation: Any, mask: Array | None, state: Any, _rng: np.random.Generator) -> tuple[Any, Any]:
+        return _predict(model, standardize(test.agent.stack_observations([observation])), mask, state, sample=False)
 
     return act
 
 
 def describe_score(returns: Sequence[float], operator_score: float) -> str:
     margin = 2 * np.std(returns) / len(returns) ** 0.5
-    own = f"return {np.mean(returns):.4g} ± {margin:.2g} in {len(returns):,} consecutive episodes"
-    return f"{own} of your own environment, and {operator_score:.4g} for operators"
+    own = f"{np.mean(returns):.4g} ± {margin:.2g} in {len(returns):,} of your own episodes"
+    return f"{own}, {operator_score:.4g} for operators"

@@ -11,13 +11,15 @@ from contextlib import ExitStack, closing, suppress
 from copy import deepcopy
 from dataclasses import dataclass, field
 from itertools import islice
-from typing import Any, Final
+from typing import Any, Final, Literal
 
 import numpy as np
 
+from zarathustra.authoring.environments.masks import split_mask
 from zarathustra.scoring.owner_code.arrays import Array
 
-Act = Callable[[Any, np.random.Generator], Any]  # a policy: returns the action for one observation
+# A policy maps an observation, a mask and a state to an action and the next state. Both may be None.
+Act = Callable[[Any, Array | None, Any, np.random.Generator], tuple[Any, Any]]
 
 SUMMARY_SIZE: Final = 16  # a larger observation is recorded as this many weighted sums
 POLICY_EPISODES: Final = 10_000  # the episodes from this number on take the policy's actions
@@ -27,11 +29,12 @@ WARM_UP_STEPS: Final = 8
 
 @dataclass
 class Record:
-    """An episode's observations and rewards, and the name of the exception that ended it, if any."""
+    """An episode's observations and rewards, and its `ending` or the name of the exception that stopped it."""
 
     observations: list[Array] = field(default_factory=list)
     rewards: list[float] = field(default_factory=list)
     error: str = ""
+    ending: Literal["", "terminated", "truncated"] = ""
 
 
 Records = dict[int, Record]  # by the episodes' numbers
@@ -80,7 +83,7 @@ class Player:
     def _iter_steps(self, env: Any, number: int, record: Record) -> Iterator[bool]:
         """Play an episode, and yield True before each step."""
         action_seed = 0 if self.repeats_actions else number
-        seed, rng = self.first_seed + number, np.random.default_rng(action_seed)
+        seed, rng, state = self.first_seed + number, np.random.default_rng(action_seed), None
         try:
             if self.warms_up:
                 self._warm_up(env, number)
@@ -90,7 +93,7 @@ class Player:
             for step in range(self.steps):
                 yield True
                 if number >= POLICY_EPISODES:
-                    action = self.policy(observation, rng)
+                    action, state = self.policy(*split_mask(observation), state, rng)
                 elif step % HOLDS[action_seed % len(HOLDS)] == 0:
                     action = self.actions[int(rng.integers(len(self.actions)))]
                 self._seed_globals(seed, step + 1)
@@ -98,6 +101,7 @@ class Player:
                 record.observations.append(summarize_observation(observation))
                 record.rewards.append(float(reward))
                 if terminated or truncated:
+                    record.ending = "truncated" if truncated else "terminated"
                     return
         except Exception as error:  # noqa: BLE001  (an environment may reject a random action in any way)
             record.error = type(error).__name__

@@ -2,10 +2,11 @@
 
 A curriculum waits for many successes, or for many steps. So this check searches for a good episode, and replays its
 seed and actions again and again in one environment, which needs no call to a model. Then it moves ahead whatever has
-counted those episodes. A correct environment repeats the episode every time.
+counted those episodes. A correct environment repeats the episode every time. Playing may never take a counter that far,
+so a change after that step is only an objection.
 """
 
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import closing
 from copy import copy
 from dataclasses import dataclass
@@ -19,6 +20,7 @@ import numpy as np
 from zarathustra.authoring.environments.counters import advance_iterator, find_counters, find_iterators, skip_ahead
 from zarathustra.authoring.environments.differences import are_equal, compare_records, list_differences
 from zarathustra.authoring.environments.independence import KEEP_CURRICULUM_OUT, Source
+from zarathustra.authoring.environments.masks import split_mask
 from zarathustra.authoring.environments.playing import (
     HOLDS,
     WARM_UP_STEPS,
@@ -30,8 +32,7 @@ from zarathustra.authoring.environments.playing import (
     take_within,
 )
 from zarathustra.authoring.environments.unseeded import drop_seeds
-from zarathustra.core.errors import Invalid
-from zarathustra.core.reasons import Reason
+from zarathustra.core.findings import Finding, Rule
 
 SECONDS: Final = 0.3  # of CPU time, for each of the first episodes, their improvement and the replays
 MAX_EPISODES: Final = 1024
@@ -41,9 +42,8 @@ COUNTER_SIZES: Final = (0, 3_000, 300_000, 30_000_000)
 # Chance alone gives the same change this often in at most one of 4**6 environments with an unseeded generator.
 CONFIRMATIONS: Final = 6
 CHANGES: Final = (
-    "the environment gives other {subject} for the same seed and actions {when}, as it does with a curriculum. "
-    "Operators build a new environment for each round, so you would pay for its first episodes only. "
-    f"{KEEP_CURRICULUM_OUT}"
+    "The environment gives other {subject} for the same seed and actions {when}, as it does with a curriculum. "
+    "Operators build a new environment for each round, so you would pay for its first episodes only."
 )
 
 Choose = Callable[[int, Any], Any]  # returns the action for a step's number and its observation
@@ -75,22 +75,20 @@ class Change:
         return self.replays == other.replays and not differs
 
 
-def require_lasting_episodes(player: Player, source: Source) -> None:
-    """Raise Invalid if an episode changes after many good ones."""
+def check_replays(player: Player, source: Source) -> Iterator[Finding]:
+    """Check that an episode stays the same after many good ones."""
     # A seed may restart a curriculum. But without one, an environment with a generator of its own repeats nothing.
     for open_source in (drop_seeds(source, sets_generator=True), source):
         replays = Replays(player, open_source, _search(player, open_source))
         change = replays.find_change(0, take_within(SECONDS, range(1, 1 + MAX_EPISODES), 2))
         if change and replays.confirms(change):
             when = f"after {change.replays:,} episodes with a return of {sum(change.expected.rewards):.4g}"
-            raise _refuse(compare_records(change.expected, change.found), when)
-        replays.require_harmless_counters()
-        if not change:
+            subject = compare_records(change.expected, change.found)
+            yield Finding(Rule.DEPENDENT_EPISODES, CHANGES.format(subject=subject, when=when), KEEP_CURRICULUM_OUT)
             return
-
-
-def _refuse(subject: str, when: str) -> Invalid:
-    return Invalid(Reason.BAD_ARGUMENT, CHANGES.format(subject=subject, when=when))
+        yield from (objections := list(replays.check_counters()))
+        if objections or not change:
+            return
 
 
 @dataclass(frozen=True)
@@ -117,7 +115,7 @@ class Replays:
         repeats = (self.find_change(attempt, range(1, 1 + change.replays)) for attempt in range(1, 1 + CONFIRMATIONS))
         return all(repeat and repeat.matches(change) for repeat in repeats)
 
-    def require_harmless_counters(self) -> None:
+    def check_counters(self) -> Iterator[Finding]:
         """Compare two environments that have played the same, of which one has skipped ahead."""
         names, skipped = self._replay_with_counters(skips=True)
         if not names:
@@ -128,7 +126,8 @@ class Replays:
         subjects = list_differences(expected, found)
         if subjects and are_equal(expected, self._replay_with_counters(skips=False)[1]):
             listed = ", ".join(f"`{name}`" for name in sorted(names))
-            raise _refuse(subjects[0], f"once its counters ({listed}) are far ahead")
+            message = CHANGES.format(subject=subjects[0], when=f"once its counters ({listed}) are far ahead")
+            yield Finding(Rule.LATE_CURRICULUM, message, KEEP_CURRICULUM_OUT)
 
     def _replay_with_counters(self, *, skips: bool) -> tuple[set[str], Records]:
         """Return the names of the counters, and the episode's record at each of their sizes."""
@@ -170,7 +169,7 @@ def _search(player: Player, source: Source) -> Episode:
         def play_first(seed: int) -> Episode:
             if seed % 2:
                 return play(seed, _follow(_draw_actions(player, rng, player.steps)))
-            return play(seed, lambda _step, observation: player.policy(observation, rng))
+            return play(seed, _follow_policy(player, rng))
 
         best = max(map(play_first, take_within(SECONDS, range(MAX_EPISODES), 2)), key=lambda episode: episode.score)
         for _ in take_within(SECONDS, range(MAX_EPISODES), 0):
@@ -191,6 +190,17 @@ def _mutate(actions: Sequence[Any], player: Player, rng: np.random.Generator) ->
     start, length = rng.integers(earliest, 1 + len(actions)), rng.choice([*HOLDS, LAST_STEPS])
     changed = [*actions[:start], *_draw_actions(player, rng, length), *actions[start + length :]]
     return changed + _draw_actions(player, rng, LAST_STEPS)
+
+
+def _follow_policy(player: Player, rng: np.random.Generator) -> Choose:
+    state = None
+
+    def choose(_step: int, observation: Any) -> Any:
+        nonlocal state
+        action, state = player.policy(*split_mask(observation), state, rng)
+        return action
+
+    return choose
 
 
 def _follow(actions: Sequence[Any]) -> Choose:

@@ -3,7 +3,7 @@
 import time
 import tracemalloc
 from collections.abc import Callable, Mapping
-from contextlib import closing
+from contextlib import closing, suppress
 from dataclasses import dataclass
 from math import ceil
 from typing import Any, Final
@@ -13,7 +13,9 @@ import numpy as np
 from zarathustra.authoring.continuous.limits import fits_budget
 from zarathustra.authoring.continuous.own_code import OwnFile
 from zarathustra.authoring.continuous.sizing import ROUNDS, SMALL_ROUND
+from zarathustra.authoring.environments.masks import apply_masks
 from zarathustra.core.errors import Invalid
+from zarathustra.core.findings import Finding, Rule
 from zarathustra.core.reasons import Reason
 from zarathustra.formats.architecture import Architecture
 from zarathustra.formats.evaluators.evaluator import MIN_DEALT_SAMPLES
@@ -78,10 +80,11 @@ class Cost:
                 return size
         return Round(episodes, copies=episodes)
 
-    def check_margin(self, size: Round) -> list[str]:
+    def check_margin(self, size: Round) -> list[Finding]:
         """Warn of a round that fits on this machine, but perhaps not on an operator's."""
-        is_safe = self.estimate_round_seconds(size) <= SAFE_SECONDS
-        return [] if is_safe else [f"A slower operator may give no verdict, because a {self._describe(size)}."]
+        if self.estimate_round_seconds(size) <= SAFE_SECONDS:
+            return []
+        return [Finding(Rule.SLOW_ROUNDS, f"A slower operator may give no verdict, because a {self._describe(size)}.")]
 
     def _describe(self, size: Round) -> str:
         settings = "`count` or the `max_steps`" if size.episodes > 1 else "`max_steps`"
@@ -93,13 +96,13 @@ class Cost:
         )
 
 
-def measure_cost(file: OwnFile, steps: int) -> Cost:
-    """Measure the file's environment with random actions."""
+def measure_cost(file: OwnFile, steps: int, masked_space: Any) -> Cost:
+    """Measure the file's environment with random actions. They are legal ones if the space has masks."""
 
     def measure(names: Mapping[str, Any], _rng: np.random.Generator) -> Cost:
         names["make_env"]().close()  # the first one may import modules
         started = time.thread_time()
-        with closing(names["make_env"]()) as env:
+        with closing(apply_masks(names["make_env"], masked_space)()) as env:
             env.reset(seed=0)
             start_seconds = time.thread_time() - started
             step_seconds = np.mean([_time_step(env) for _ in range(STEPS)])
@@ -111,9 +114,11 @@ def measure_cost(file: OwnFile, steps: int) -> Cost:
 
 def _time_step(env: Any) -> float:
     action, started = env.action_space.sample(), time.thread_time()
-    _, _, terminated, truncated, _ = env.step(action)
+    is_over = True
+    with suppress(Exception):  # an environment may reject a random action in any way
+        is_over = any(env.step(action)[2:4])
     seconds = time.thread_time() - started
-    if terminated or truncated:
+    if is_over:
         env.reset()
     return seconds
 

@@ -1,6 +1,6 @@
 """Compares the environment in which a Stable-Baselines3 model was trained with that of the test, by playing both."""
 
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Iterator
 from contextlib import suppress
 from copy import deepcopy
 from dataclasses import dataclass, replace
@@ -9,16 +9,16 @@ from typing import Any, Final
 
 from zarathustra.authoring.environments.differences import Play, find_difference
 from zarathustra.authoring.environments.independence import in_turn, plan_episodes
+from zarathustra.authoring.environments.masks import apply_masks
 from zarathustra.authoring.environments.playing import Player, Records
 from zarathustra.authoring.environments.sources import opening
 from zarathustra.authoring.environments.wrappers import list_wrappers
 from zarathustra.converters.modules.vec_envs import find_changes, is_wrapped_in
-from zarathustra.core.errors import Invalid
-from zarathustra.core.reasons import Reason
+from zarathustra.core.findings import Finding, Rule
 
 IF_MEANT: Final = (
     "If you mean to test in another environment than you trained in, set `differs_from_training` of `episodes` "
-    "(--differs-from-training)"
+    "(--differs-from-training)."
 )
 
 
@@ -34,24 +34,29 @@ class _FirstEnvironment:
     def step(self, action: Any) -> Any:
         return self.venv.env_method("step", action, indices=0)[0]
 
+    def get_wrapper_attr(self, name: str) -> Callable[[], Any]:
+        return lambda: self.venv.env_method(name, indices=0)[0]
+
     def close(self) -> None:
         """Leave it open for the owner."""
 
 
-def require_neutral_wrappers(model: Any) -> None:
-    """Raise Invalid if a wrapper of the model's vectorized environment changes what the test passes unchanged."""
+def check_vectorized_wrappers(model: Any) -> Iterator[Finding]:
+    """Check that no wrapper of the model's vectorized environment changes what the test passes unchanged."""
     for name, subject in find_changes(model):
-        raise Invalid(
-            Reason.BAD_ARGUMENT,
-            f"the model's wrapper {name} changes its {subject}, and operators do not run it. Do the same with a "
-            f"Gymnasium wrapper in `env`, and train the model on that. {IF_MEANT}",
+        yield Finding(
+            Rule.DIFFERS_FROM_TRAINING,
+            f"The model's wrapper {name} changes its {subject}, and operators do not run it.",
+            f"Do the same with a Gymnasium wrapper in `env`, and train the model on that. {IF_MEANT}",
         )
 
 
-def compare_with_training(model: Any, make: Callable[[], Any], player: Player) -> bool:
-    """Raise Invalid if the model's environment behaves unlike that of `make`. Return whether it could be played."""
+def compare_with_training(
+    model: Any, make: Callable[[], Any], player: Player, masked_space: Any
+) -> tuple[bool, list[Finding]]:
+    """Return whether the model's environment could be played, and a finding if it differs from that of `make`."""
     if model.get_env() is None:
-        return False
+        return False, []
     venv = model.get_env().unwrapped
     # Like VecNormalize's scaling of rewards, this only helps the optimizer.
     ignores_rewards = is_wrapped_in(model, "NormalizeReward")
@@ -61,7 +66,7 @@ def compare_with_training(model: Any, make: Callable[[], Any], player: Player) -
         return _FirstEnvironment(venv)
 
     def play_with(build: Callable[[], Any]) -> Play:
-        play = in_turn(player, partial(opening, build))
+        play = in_turn(player, partial(opening, apply_masks(build, masked_space)))
         return _without_rewards(play) if ignores_rewards else play
 
     play_test, difference = play_with(make), None
@@ -72,15 +77,17 @@ def compare_with_training(model: Any, make: Callable[[], Any], player: Player) -
         with suppress(Exception):  # the environment may be in another process, or hold something that has no copy
             found = _drop_failures(play_own(expected, 0))
         if found and (difference := find_difference(expected, found, play_test, play_own)) is None:
-            return True
+            return True, []
     if difference is None:
-        return False
-    raise Invalid(
-        Reason.BAD_ARGUMENT,
-        f"the model's own environment gives other {difference.subject} than `env` for the same seed and actions, so "
-        "the baseline would not have the score that you know. Pass a function that builds the environment with all "
-        f"the wrappers and arguments that the model was trained with. {IF_MEANT}",
+        return False, []
+    finding = Finding(
+        Rule.DIFFERS_FROM_TRAINING,
+        f"The model's own environment gives other {difference.subject} than `env` for the same seed and actions, so "
+        "the baseline would not have the score that you know.",
+        "Pass a function that builds the environment with all the wrappers and arguments that the model was trained "
+        f"with. {IF_MEANT}",
     )
+    return True, [finding]
 
 
 def _copy_first_environment(venv: Any) -> Any:

@@ -13,14 +13,13 @@ import numpy as np
 from zarathustra.authoring.environments.differences import AVERAGES, are_equal, find_shifts, list_differences
 from zarathustra.authoring.environments.independence import SEED_EVERYTHING, Source, in_turn, plan_episodes, plan_sample
 from zarathustra.authoring.environments.playing import POLICY_EPISODES, Player, seed_globals
-from zarathustra.core.errors import Invalid
-from zarathustra.core.reasons import Reason
+from zarathustra.core.findings import Finding, Rule
 from zarathustra.scoring.owner_code.randomness import restoring_randomness
 
 SEED_CHANGES_EPISODES: Final = (
-    "the environment gives other {subject} when `reset` gets a seed than when it gets none. A seed probably restarts "
+    "The environment gives other {subject} when `reset` gets a seed than when it gets none. A seed probably restarts "
     "a counter, or selects a special case. Operators seed it again in every round, but a training loop only once, so "
-    f"you would pay for other episodes than you see. {SEED_EVERYTHING}, with or without a seed"
+    "you would pay for other episodes than you see."
 )
 
 
@@ -55,8 +54,8 @@ class Unseeded:
         self.env.close()
 
 
-def require_same_episodes_without_seed(player: Player, source: Source) -> None:
-    """Raise Invalid if a seed does more than to seed generators."""
+def check_unseeded_resets(player: Player, source: Source) -> Iterator[Finding]:
+    """Check that a seed does nothing but seed generators."""
     seeded = in_turn(player, source)(plan_episodes(effort=0.5), 0)
     unseeded = in_turn(player, drop_seeds(source, sets_generator=True))(seeded, 0)
     if are_equal(seeded, unseeded):
@@ -66,9 +65,9 @@ def require_same_episodes_without_seed(player: Player, source: Source) -> None:
     restart = in_turn(player, drop_seeds(source, sets_generator=True, restarts=True))
     restarted = restart(seeded, 0)
     if (subjects := list_differences(unseeded, restarted)) and are_equal(restarted, restart(seeded, 1)):
-        raise Invalid(Reason.BAD_ARGUMENT, SEED_CHANGES_EPISODES.format(subject=subjects[0]))
-    if _have_other_averages(player, source):
-        raise Invalid(Reason.BAD_ARGUMENT, SEED_CHANGES_EPISODES.format(subject=AVERAGES))
+        yield Finding(Rule.SEED_CHANGES_EPISODES, SEED_CHANGES_EPISODES.format(subject=subjects[0]), SEED_EVERYTHING)
+    elif _have_other_averages(player, source):
+        yield Finding(Rule.SEED_CHANGES_EPISODES, SEED_CHANGES_EPISODES.format(subject=AVERAGES), SEED_EVERYTHING)
 
 
 def _have_other_averages(player: Player, source: Source) -> bool:

@@ -22,9 +22,6 @@ from zarathustra.core.reasons import Reason
 from zarathustra.files.sb3 import NORMALIZER
 
 STATISTICS: Final = ("mean", "var", "count")
-OWN_EVALUATOR: Final = "Write your own evaluate(model, rng), and pass it with a torch module and `packages=[]`"
-RECURRENT: Final = f"the policy is recurrent, but `env` carries no state from one step to the next. {OWN_EVALUATOR}"
-MASKED: Final = f"the policy needs action masks, which `env` does not pass. {OWN_EVALUATOR}"
 
 
 class Normalizer(nn.Module):
@@ -60,11 +57,12 @@ class Policy(nn.Module):
 
     It shares the tensors of `model.policy` under the same names, including those that only training needs, such as a
     critic's. It copies the statistics of VecNormalize, so build a new one whenever the model may have changed.
+
+    MaskablePPO's scores come without its masks, which the caller applies. RecurrentPPO also returns its new state.
     """
 
     def __init__(self, model: Any) -> None:
         super().__init__()
-        _require_stateless(model.policy)
         inner = copy.copy(model.policy)
         inner.optimizer = None  # a conversion copies the module dozens of times
         inner._modules = dict(inner._modules)
@@ -73,22 +71,36 @@ class Policy(nn.Module):
         if vec_normalize := find_vec_normalize(model):
             self.add_module(NORMALIZER, Normalizer(vec_normalize))
 
-    def forward(self, observations: Tensor | Mapping[str, Tensor], noise: Tensor | None = None) -> Tensor:
-        """With standard normal `noise`, continuous actions are sampled. Without it, they are the likeliest."""
+    @property
+    def is_recurrent(self) -> bool:
+        return hasattr(self.inner, "lstm_actor")
+
+    @property
+    def is_maskable(self) -> bool:
+        return uses_masks(self.inner)
+
+    def forward(
+        self, observations: Tensor | Mapping[str, Tensor], noise: Tensor | None = None, state: Tensor | None = None
+    ) -> Tensor | tuple[Tensor, Tensor]:
+        """With standard normal `noise`, continuous actions are sampled. Without it, they are the likeliest.
+
+        A row of `state` has the hidden vectors of the LSTM's layers, and then their cell vectors. None means zeros.
+        """
         policy: Any = self.inner
-        spaces, actions = policy.observation_space, policy.action_space
+        spaces, is_continuous = policy.observation_space, hasattr(policy.action_space, "low")
         if isinstance(observations, Mapping):
             inputs: Any = {key: self._prepare(observations[key], space, key) for key, space in spaces.items()}
         else:
             inputs = self._prepare(observations, spaces, "")
-        if not hasattr(actions, "low"):
+        if self.is_recurrent:
+            distribution, state = _step_lstm(policy, inputs, state)
+            if not is_continuous:
+                return _read_logits(policy, distribution), state
+            return _scale(policy, distribution.mode() if noise is None else _add_noise(distribution, noise)), state
+        if not is_continuous:
             return _score_actions(policy, inputs)
-        chosen: Tensor = (
-            policy._predict(inputs, deterministic=True) if noise is None else _sample(policy, inputs, noise)
-        )
-        chosen = chosen.reshape(-1, *actions.shape)
-        low, high = (torch.tensor(bound, dtype=chosen.dtype) for bound in (actions.low, actions.high))
-        return low + 0.5 * (chosen + 1) * (high - low) if policy.squash_output else chosen.maximum(low).minimum(high)
+        chosen = policy._predict(inputs, deterministic=True) if noise is None else _sample(policy, inputs, noise)
+        return _scale(policy, chosen)
 
     def _prepare(self, observations: Tensor, space: Any, key: str) -> Tensor:
         if len(space.shape) == 3 and observations.shape[1:] != space.shape:  # as VecTransposeImage does
@@ -139,11 +151,20 @@ def can_sample(policy: Any) -> bool:
     return has_distribution and not getattr(actor, "use_sde", False)
 
 
-def _require_stateless(policy: Any) -> None:
-    if hasattr(policy, "lstm_actor"):
-        raise Invalid(Reason.BAD_ARGUMENT, RECURRENT)
-    if "action_masks" in inspect.signature(policy.predict).parameters:
-        raise Invalid(Reason.BAD_ARGUMENT, MASKED)
+def uses_masks(policy: Any) -> bool:
+    """Return whether a library's policy chooses among the legal actions only, as that of MaskablePPO does."""
+    return "action_masks" in inspect.signature(policy.predict).parameters
+
+
+def _step_lstm(policy: Any, inputs: Any, state: Tensor | None) -> tuple[Any, Tensor]:
+    """Return a recurrent policy's distribution of actions, and its new state."""
+    rows = len(next(iter(inputs.values())) if isinstance(inputs, Mapping) else inputs)
+    layers, _, size = policy.lstm_hidden_state_shape
+    state = torch.zeros(rows, 2 * layers * size) if state is None else state
+    hidden, cell = state.reshape(rows, 2, layers, size).permute(1, 2, 0, 3).contiguous()
+    episode_starts = torch.zeros(rows)  # a new episode brings a state of zeros instead
+    distribution, new_state = policy.get_distribution(inputs, (hidden, cell), episode_starts)
+    return distribution, torch.stack(new_state).permute(2, 0, 1, 3).flatten(1)
 
 
 def _score_actions(policy: Any, inputs: Any) -> Tensor:
@@ -151,19 +172,40 @@ def _score_actions(policy: Any, inputs: Any) -> Tensor:
     if hasattr(policy, "q_net"):
         scores: Tensor = policy.q_net(inputs)
     elif hasattr(policy, "get_distribution"):
-        found = policy.get_distribution(inputs).distribution
-        scores = torch.cat([part.logits for part in found], 1) if isinstance(found, list) else found.logits
+        scores = _read_logits(policy, policy.get_distribution(inputs))
     else:
         scores = policy._predict(inputs, deterministic=True)
     return scores
 
 
+def _read_logits(policy: Any, distribution: Any) -> Tensor:
+    found = distribution.distributions if hasattr(distribution, "distributions") else distribution.distribution
+    if not isinstance(found, list):
+        logits: Tensor = found.logits
+        return logits
+    logits = torch.cat([part.logits for part in found], 1)
+    # MaskablePPO has two logits for a binary switch, where all other policies have one.
+    return logits if hasattr(policy.action_space, "nvec") else logits[:, 1::2] - logits[:, ::2]
+
+
 def _sample(policy: Any, inputs: Any, noise: Tensor) -> Tensor:
     if hasattr(policy, "get_distribution"):
-        normal = policy.get_distribution(inputs).distribution
-        return torch.addcmul(normal.loc, normal.scale, noise.flatten(1))
+        return _add_noise(policy.get_distribution(inputs), noise)
     mean, log_std, _ = policy.actor.get_action_dist_params(inputs)
     return torch.tanh(mean + log_std.exp() * noise.flatten(1))
+
+
+def _add_noise(distribution: Any, noise: Tensor) -> Tensor:
+    normal = distribution.distribution
+    return torch.addcmul(normal.loc, normal.scale, noise.flatten(1))
+
+
+def _scale(policy: Any, chosen: Tensor) -> Tensor:
+    """Bring continuous actions into the range of their space, as `predict` does."""
+    actions = policy.action_space
+    chosen = chosen.reshape(-1, *actions.shape)
+    low, high = (torch.tensor(bound, dtype=chosen.dtype) for bound in (actions.low, actions.high))
+    return low + 0.5 * (chosen + 1) * (high - low) if policy.squash_output else chosen.maximum(low).minimum(high)
 
 
 def _name_buffer(statistic: str, key: str) -> str:

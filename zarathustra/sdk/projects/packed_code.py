@@ -89,7 +89,7 @@ def describe_packages(packages: Packages) -> dict[str, str]:
     topics = {"packed libraries": libraries, "your packed files": packages.own_files}
     notes = {topic: ", ".join(items) for topic, items in topics.items() if items}
     if stubs := packages.manifest.stubs:
-        notes["not packed"] = f"{', '.join(stubs)}; a round may import these, but fails if it uses them"
+        notes["not packed"] = f"{', '.join(stubs)}; they import, but fail when used"
     return notes
 
 

@@ -57,7 +57,7 @@ def test_worse_model_profits_from_a_small_test_but_not_from_the_advised_one(smal
     enlarged = create(tmp_path, advised)
 
     assert "lost 400 in one, and a test has only 4,096 samples" in warning
-    assert "a failure in 1 of 4,096 goes unseen" in project.draft.notes["failures"]
+    assert "miss a failure in 1 of 4,096 samples" in project.draft.notes["failures"]
     assert not find_warnings(enlarged.draft.warnings)
     assert compute_lucky_fees(project, 128, BOLD) > 3
     assert compute_lucky_fees(enlarged, advised, BOLD) < 1

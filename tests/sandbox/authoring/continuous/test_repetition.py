@@ -46,7 +46,7 @@ def test_model_with_a_rare_crash_misses_and_a_better_one_is_paid(tmp_path):
     bold, better = project.submit(build_linear(1, 1), build_linear(0.5, 0), is_sandboxed=False)
 
     assert repeats == project.files.spec.python_evaluator.calls == 128
-    assert "a test has 32,768 samples" in project.draft.notes["failures"]
+    assert "1 of 32,768 samples" in project.draft.notes["failures"]
     assert bold.outcome is not Outcome.IMPROVED
     assert bold.value == pytest.approx(1.1, abs=0.06)
     assert (better.outcome, better.value) == (Outcome.IMPROVED, pytest.approx(0.5, rel=1e-3))

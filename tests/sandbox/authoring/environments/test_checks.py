@@ -11,9 +11,10 @@ import torch
 from torch import nn
 
 from zarathustra import Episodes, Invalid
-from zarathustra.authoring.environments.checks import score_original, validate_environment
+from zarathustra.authoring.environments.checks import check_environment, score_original
 from zarathustra.authoring.environments.evaluator import write_test
 from zarathustra.authoring.environments.factory import build_environment
+from zarathustra.core.findings import Rule, decide
 
 
 @pytest.mark.parametrize(
@@ -25,14 +26,49 @@ def test_dependent_or_fixed_episodes_are_refused_even_with_sampled_actions(kit, 
         kit.check(nn.Linear(4, 2), getattr(kit, name), sample=True)
 
 
-def test_curriculum_that_no_policy_at_hand_unlocks_is_refused(kit):
-    with pytest.raises(Invalid, match="keeps `level` from one episode to the next"):
-        kit.check(nn.Linear(1, 2), kit.Levels, max_steps=4)
+@pytest.mark.parametrize(
+    ("name", "message"),
+    [
+        ("normalizing", "NormalizeObservation learns statistics.*VecNormalize"),
+        ("scaling_rewards", "NormalizeReward learns statistics.*only for training"),
+    ],
+)
+def test_wrapper_that_learns_statistics_is_named(kit, name, message):
+    with pytest.raises(Invalid, match=message):
+        kit.check(nn.Linear(4, 2), getattr(kit, name))
 
 
-def test_curriculum_in_a_closure_is_refused(kit):
-    with pytest.raises(Invalid, match=r"other rewards for the same seed and actions once its counters \(`steps`\)"):
+def test_state_that_no_episode_leaves_changed_passes(kit):
+    assert kit.check(nn.Linear(2, 3), kit.Cart)
+    assert kit.check(nn.Linear(4, 2), kit.frozen_statistics)
+
+
+def test_curriculum_beyond_all_replays_is_an_objection(kit):
+    with pytest.raises(Invalid, match=r"once its counters \(`steps`\).*late-curriculum"):
         kit.check(nn.Linear(4, 2), kit.late_curriculum)
+    assert kit.check(nn.Linear(4, 2), kit.late_curriculum, accepted=[Rule.LATE_CURRICULUM])
+
+
+@pytest.mark.parametrize("actions", ["discrete", "multi-discrete", "multi-binary"])
+def test_checks_take_only_legal_actions(kit, actions):
+    test, _ = kit.write(model := kit.build_model("MaskablePPO", make := kit.restricted("box", actions)), make)
+    with test.open_published(0) as published:
+        assert all(record.ending for record in test.player.play_in_turn(published(), range(16)).values())
+    assert kit.check(model, make)
+
+
+def test_other_masks_than_in_training_are_refused(kit):
+    model = kit.build_model("MaskablePPO", lambda: kit.ActionMasker(kit.pole(), lambda _env: [True, True]))
+    with pytest.raises(Invalid, match=r"own environment gives other .*observations"):
+        kit.check(model, kit.with_action_masker)
+
+
+def test_recurrent_model_has_the_return_of_its_library(kit):
+    model = kit.build_model("RecurrentPPO", make := kit.matching("box", "box"))
+    returns, venv = kit.check(model, make), kit.DummyVecEnv([make])
+    venv.seed(0)
+    expected, _ = kit.evaluate_policy(model, venv, len(returns), return_episode_rewards=True, warn=False)
+    assert returns == pytest.approx(expected, rel=1e-5)
 
 
 def test_class_that_was_changed_after_its_definition_is_refused(kit, monkeypatch):
@@ -68,7 +104,7 @@ def test_state_in_a_package_is_found_and_the_package_is_left_alone(kit, tmp_path
     test = write_test("Calendar-v0", make(), Episodes(count=4), nn.Linear(1, 2), None, ["calendar_lab"])
     days = lab.Calendar.days
     with pytest.raises(Invalid, match="when it is reused"):
-        validate_environment(test, make)
+        decide(check_environment(test, make))
     assert sys.modules["calendar_lab"] is lab
     assert type(make().unwrapped).days == days
 
@@ -83,7 +119,7 @@ def test_return_that_differs_from_the_operators_is_refused(kit):
     model, episodes = nn.Linear(4, 2), Episodes(count=1)  # so operators play only seeded episodes
     test = write_test(kit.unseeded, kit.unseeded(), episodes, model, None, [])
     with pytest.raises(Invalid, match="when one environment plays episode after episode"):
-        score_original(model, test, kit.unseeded, episodes)
+        decide(score_original(model, test, kit.unseeded, episodes)[1])
 
 
 def pendulum(kit, **options):

@@ -17,6 +17,7 @@ from zarathustra.authoring.continuous.trial import get_round_key
 from zarathustra.authoring.environments.algorithms import load_saved_model
 from zarathustra.cli.main import cli
 from zarathustra.converters.modules.policies import read_trained_policy
+from zarathustra.core.findings import decide
 from zarathustra.core.types import Seed
 from zarathustra.scoring.jobs import ScoringJob
 from zarathustra.scoring.owner_code.randomness import build_philox
@@ -63,15 +64,16 @@ def convert(monkeypatch):
     """Return the file that `submit` sends for a model, and its warnings, with a folder in place of the network."""
 
     def run(folder, model):
-        files, warnings = load_artefacts(folder), []
+        files, warnings, findings = load_artefacts(folder), [], []
+        report = findings.append
 
         async def fetch_base(*_):
             return files.base
 
         monkeypatch.setattr(converting, "_fetch_base", fetch_base)
         with print_warnings(warnings.append):
-            content, _ = asyncio.run(converting._convert(None, 1, model, files.spec.architecture, None))
-        return content, warnings
+            content, _ = asyncio.run(converting._convert(None, 1, model, files.spec.architecture, None, report))
+        return content, [*warnings, *decide(findings)]
 
     return run
 
@@ -194,6 +196,23 @@ def test_saved_her_model_loads(kit, tmp_path):
     model.save(tmp_path / "her.zip")
     loaded = load_saved_model(tmp_path / "her.zip", None, kit.Goals)
     torch.testing.assert_close(loaded.policy.state_dict(), model.policy.state_dict())
+
+
+@pytest.mark.parametrize(
+    ("algorithm", "env"),
+    [("MaskablePPO", "restricted"), pytest.param("RecurrentPPO", "matching", marks=pytest.mark.slow)],
+)
+def test_model_of_sb3_contrib_is_loaded_trained_and_scored_as_its_library_does(kit, convert, tmp_path, algorithm, env):
+    make, folder = getattr(kit, env)(), tmp_path / "project"
+    kit.build_model(algorithm, make).save(tmp_path / "model.zip")
+    create(folder, load_saved_model(tmp_path / "model.zip", None, make), make)
+    assert f"# {algorithm}('Mlp" in (folder / "model.py").read_text()
+
+    published = runpy.run_path(folder / "evaluator.py")["make_env"]
+    contributor = zarathustra.load_champion(kit.build_model(algorithm, published, seed=1), folder).learn(32)
+    weights, warnings = convert(folder, contributor)
+    assert not warnings
+    assert_operators_agree(kit, folder, weights, contributor, make)
 
 
 def test_wrappers_that_operators_lack_are_named(kit, make):

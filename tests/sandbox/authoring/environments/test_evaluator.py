@@ -9,8 +9,8 @@ import torch
 from torch import nn
 
 from zarathustra import Invalid, from_module
-from zarathustra.authoring.continuous.conversion import convert_as_called
-from zarathustra.authoring.continuous.drafts import ContinuousOptions
+from zarathustra.authoring.environments import time_limits
+from zarathustra.authoring.environments.algorithms import validate_model
 from zarathustra.authoring.environments.rollouts import Cost, Round
 from zarathustra.formats.architecture import parse_architecture
 from zarathustra.formats.work import Effort, validate_budget
@@ -31,38 +31,51 @@ SDE = {"use_sde": True, "policy_kwargs": {"squash_output": True}}
         ("DQN", "dict", "discrete", {}),
         ("SAC", "box", "box", {"normalize": {"epsilon": 2}}),
         ("TD3", "image", "box", {}),
+        ("MaskablePPO", "box", "discrete", {"normalize": {}}),
+        ("MaskablePPO", "dict", "multi-discrete", {}),
+        ("MaskablePPO", "box", "multi-binary", {}),
+        ("RecurrentPPO", "box", "box", {"normalize": {}, "policy_kwargs": {"n_lstm_layers": 2}}),
+        ("RecurrentPPO", "dict", "multi-discrete", {}),
     ],
 )
 def test_mean_return_equals_evaluate_policy(kit, algorithm, observations, actions, options):
-    make = kit.matching(observations, actions)
+    make = (kit.restricted if algorithm == "MaskablePPO" else kit.matching)(observations, actions)
     model = kit.build_model(algorithm, make, **options).learn(32)
     test, module = kit.write(model, make)
     for seed in range(4):
         expected = kit.evaluate_with_library(model, make, np.random.default_rng(seed))
         assert kit.play(test, module, seed).mean() == pytest.approx(expected, abs=1e-4)
-    convert_as_called(
-        module, None, test.file, ContinuousOptions(), pytest.fail
-    )  # which compares the engine with the module
+    kit.convert(test, module)
 
 
 @pytest.mark.parametrize(
     ("algorithm", "actions"),
-    [("PPO", "discrete"), ("PPO", "multi-discrete"), ("A2C", "multi-binary"), ("PPO", "box"), ("SAC", "box")],
+    [
+        ("PPO", "discrete"),
+        ("PPO", "multi-discrete"),
+        ("A2C", "multi-binary"),
+        ("PPO", "box"),
+        ("SAC", "box"),
+        ("MaskablePPO", "discrete"),
+        ("MaskablePPO", "multi-binary"),
+        ("RecurrentPPO", "box"),
+    ],
 )
 def test_sampled_actions_have_the_library_distribution(kit, algorithm, actions):
-    make = kit.matching("box", actions)
+    make = (kit.restricted if algorithm == "MaskablePPO" else kit.matching)("box", actions)
     model = kit.build_model(algorithm, make)
     for weight in model.policy.parameters():
         nn.init.normal_(weight, std=0.4)
     test, module = kit.write(model, make, sample=True)
     observations = np.ones((20_000, 3), np.float32)
     choose, rng = test.file.execute()["choose_actions"], np.random.default_rng(0)
-    found = choose(kit.TorchModel(module), list(observations), model.action_space, rng)
-    expected = model.predict(observations)[0].astype(float)
+    masks = np.tile([1, 0, 1, 1, 0, 1][: 5 if actions == "discrete" else 6], (len(observations), 1)).astype(bool)
+    found, _ = choose(kit.TorchModel(module), observations, masks, [None] * len(masks), model.action_space, rng)
+    expected = model.predict(observations, **{"action_masks": masks} if test.agent.has_masks else {})[0].astype(float)
     assert found.mean(0) == pytest.approx(expected.mean(0), abs=0.06 * expected.std())
     assert found.std(0) == pytest.approx(expected.std(0), abs=0.06 * expected.std())
     assert kit.play(test, module).tolist() == kit.play(test, module).tolist()
-    convert_as_called(module, None, test.file, ContinuousOptions(), pytest.fail)
+    kit.convert(test, module)
 
 
 class Agent(nn.Module):
@@ -94,23 +107,98 @@ def test_any_module_chooses_actions_by_logits_or_itself(kit, observations, compu
         _, reward, terminated, truncated, _ = env.step(1)
         total, is_over = total + reward, terminated or truncated
     assert kit.play(test, module) == pytest.approx([total])
-    convert_as_called(module, None, test.file, ContinuousOptions(), pytest.fail)
+    kit.convert(test, module)
 
 
 class Remembering(nn.Module):
+    """Has a state on the first axis, and one of two tensors on the second."""
+
     def __init__(self):
         super().__init__()
-        self.cell = nn.GRUCell(3, 5)
+        self.cell, self.lstm = nn.GRUCell(3, 4), nn.LSTM(4, 5, num_layers=2)
+
+    def forward(self, observations, memory=None, action_mask=None):
+        first, second = memory or (None, None)
+        first = self.cell(observations, first)
+        logits, second = self.lstm(9 * first[None], second)
+        return logits[0].masked_fill(~action_mask, -torch.inf), (first, second)
+
+
+class Greedy(nn.Linear):
+    def forward(self, observations, mask):
+        return super().forward(observations).masked_fill(~mask, -1e9).argmax(1)
+
+
+def act_with_memory(module, observation, mask, state):
+    logits, state = module(observation, state, mask)
+    return logits.argmax(), state
+
+
+@pytest.mark.parametrize(
+    ("build", "act"),
+    [
+        (Remembering, act_with_memory),
+        (lambda: Greedy(3, 5), lambda module, x, mask, _: (module(x, mask)[0], None)),
+        (lambda: nn.Linear(3, 5), lambda module, x, mask, _: (module(x).masked_fill(~mask, -1e9).argmax(), None)),
+    ],
+)
+@pytest.mark.parametrize("copies", [1, 3])
+def test_own_module_with_a_mask_or_a_state_plays_as_in_a_plain_loop(kit, monkeypatch, build, act, copies):
+    monkeypatch.setattr(Cost, "choose_round", lambda *_, **__: Round(9, copies))
+    torch.manual_seed(0)
+    module, make, expected = build(), kit.restricted(), []
+    seed, env = int(np.random.default_rng(0).integers(2**31)), make()
+    for number in range(9):
+        observation, state, total, endings = env.reset(seed=seed + number)[0], None, 0, [False]
+        while not any(endings):
+            inputs = (torch.tensor(array)[None] for array in (observation, env.unwrapped.action_masks()))
+            action, state = act(module, *inputs, state)
+            observation, reward, *endings, _ = env.step(int(action))
+            total += reward
+        expected.append(total)
+
+    test, _ = kit.write(module, make)
+    assert kit.play(test, module) == pytest.approx(expected)
+    kit.convert(test, module)
+
+
+def test_masks_apply_only_where_the_library_applies_them(kit):
+    assert not kit.write(kit.build_model("PPO", kit.Picks), kit.Picks, max_steps=3)[0].agent.has_masks
+    model = kit.build_model("MaskablePPO", kit.with_action_masker)
+    test, module = kit.write(model, kit.with_action_masker)
+    assert "sb3_contrib" not in test.file.source
+    expected = kit.evaluate_with_library(model, kit.with_action_masker, np.random.default_rng(0))
+    assert kit.play(test, module).mean() == expected
+    with pytest.raises(Invalid, match="no method `action_masks"):
+        validate_model(model, kit.pole(), sample=False)
+
+
+class Hoarding(nn.Module):
+    def __init__(self):
+        super().__init__()
+        self.cell, self.state = nn.GRUCell(3, 5), None
+
+    def forward(self, observations):
+        self.state = self.cell(observations, self.state)
+        return self.state
+
+
+class LearnedStart(nn.Linear):
+    def __init__(self):
+        super().__init__(3, 5)
+        self.start = nn.Parameter(torch.zeros(5))
 
     def forward(self, observations, state=None):
-        state = self.cell(observations, state)
+        state = super().forward(observations) + (self.start if state is None else state)
         return state, state
 
 
 @pytest.mark.parametrize(
     ("module", "message"),
     [
-        (Remembering(), "recurrent.*your own evaluate"),
+        (Hoarding(), "keeps state between calls.*as an argument"),
+        (LearnedStart(), "does not start from a state of zeros"),
+        (nn.GRUCell(3, 5), "takes `hx`, but returns no state"),
         (Agent(lambda layer, x: torch.multinomial(layer(x).softmax(1) + 9, 1)), "sample=True"),
         (Agent(lambda layer, x: torch.distributions.Categorical(logits=layer(x))), "returns a Categorical"),
         (Agent(lambda layer, x: (layer(x), layer(-x))), "several outputs.*call"),
@@ -126,9 +214,6 @@ def test_unsuitable_module_is_refused(kit, module, message):
 @pytest.mark.parametrize(
     ("name", "message"),
     [
-        ("endless", "no time limit.*max_steps"),
-        ("normalizing", "NormalizeObservation learns statistics.*VecNormalize"),
-        ("scaling_rewards", "NormalizeReward learns statistics.*only for training"),
         ("doubling_monitored", "wrapper Monitor"),
         ("vectorized", "one gymnasium.Env, not a DummyVecEnv"),
     ],
@@ -152,7 +237,19 @@ def test_outer_monitor_is_left_out(kit):
     assert "stable_baselines3" not in kit.write(nn.Linear(4, 2), kit.monitored)[0].file.source
 
 
-@pytest.mark.parametrize(("env", "max_steps", "steps"), [("endless", 5, 5), ("pole", 5, 5), ("pole", 99, 30)])
+def test_limit_that_creation_chooses_cuts_no_episode_short(kit, monkeypatch):
+    monkeypatch.setattr(time_limits, "LONGEST_EPISODE", 300)
+    truncating, _ = kit.write(nn.Linear(2, 3), kit.Cart)
+    assert (truncating.steps, truncating.notes["max_steps"][:9]) == (12, "set to 12")
+    assert kit.write(nn.Linear(6, 6), kit.Picks)[0].steps == 6
+    falling = nn.Linear(4, 2)
+    falling.bias.data[0] = 100
+    assert kit.write(falling, kit.unlimited)[0].steps >= 200  # although it falls after 10 steps
+    with pytest.raises(Invalid, match=r"lasts beyond 300 steps.*max_steps"):
+        kit.write(nn.Linear(3, 1), kit.endless)
+
+
+@pytest.mark.parametrize(("env", "max_steps", "steps"), [("unlimited", 5, 5), ("pole", 5, 5), ("pole", 99, 30)])
 def test_lower_time_limit_ends_a_perfect_episode(kit, env, max_steps, steps):
     balancing = nn.Linear(4, 2, bias=False)
     balancing.weight.data = torch.tensor([[0.0, 0, 0, 0], [0, 0, 1, 1]])
@@ -187,7 +284,7 @@ def test_expensive_model_gets_more_copies_instead_of_fewer_rounds():
 
 
 def test_slow_round_gets_a_warning_or_is_refused():
-    assert "slower operator" in Cost(steps=500, seconds=3, bytes=0).check_margin(Round(1, 1))[0]
+    assert "slower operator" in Cost(steps=500, seconds=3, bytes=0).check_margin(Round(1, 1))[0].message
     for seconds, count in ((0.2, 32), (6, None)):
         with pytest.raises(Invalid, match="max_steps"):
             Cost(steps=500, seconds=seconds, bytes=0).choose_round(count)

@@ -345,7 +345,7 @@ def test_weight_that_is_transposed_under_its_own_name_is_refused(tmp_path):
     files = convert(module := Transposing(4, 4, bias=False))
     module.save_pretrained(tmp_path)
 
-    assert "converts this model's weight `weight`" in check_saving(module, files)[0]
+    assert "converts this model's weight `weight`" in next(check_saving(module, files)).message
     with pytest.raises(Invalid, match="Submit the module itself"):
         submit(files, tmp_path)
 
@@ -355,7 +355,7 @@ def test_module_that_fails_to_save_is_published_with_a_warning():
         def save_pretrained(self, folder):
             raise OSError("no space left")
 
-    assert "submit the module itself" in check_saving(module := Failing(4, 4), convert(module))[0]
+    assert "submit the module itself" in next(check_saving(module := Failing(4, 4), convert(module))).message
 
 
 def test_owner_can_start_from_a_saved_folder(tmp_path):

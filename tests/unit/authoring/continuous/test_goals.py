@@ -8,10 +8,11 @@ import numpy as np
 import pytest
 
 from tests.kit.worst_half import to_scores
-from zarathustra.authoring.continuous.goals import Baseline, Objective, choose_scale
+from zarathustra.authoring.continuous.goals import Baseline, Objective, choose_scale, count_samples_for_goal
 from zarathustra.authoring.continuous.prices import derive_prices
 from zarathustra.authoring.templates.folders import SCAFFOLD
 from zarathustra.core.errors import Invalid
+from zarathustra.core.findings import decide
 from zarathustra.core.project import RewardRule
 from zarathustra.sdk.evaluation.lucky_wins import check_luck
 from zarathustra.sdk.projects.folder import load_terms
@@ -26,7 +27,7 @@ SKEWED = np.array([0.8] * 15 + [4])
 def choose(values, name="value", **statements):
     baseline = Baseline(values.ravel(), values.mean(axis=1), (values.min(), values.max()), samples=1000)
     scale, warnings = choose_scale(baseline, Objective(name, **statements), batch_rounds=1)
-    return scale, " ".join(warnings)
+    return scale, " ".join(map(str, warnings))
 
 
 @pytest.mark.parametrize("sign", [1, -1])
@@ -63,6 +64,17 @@ def test_pay_is_almost_linear_without_a_best_value(values, is_higher_better, goa
 def test_unsuitable_goal_is_refused(goal, cause):
     with pytest.raises(Invalid, match=cause):
         choose(NORMAL**2, goal=goal, best=0)
+
+
+@pytest.mark.parametrize("direction", [True, None])
+@pytest.mark.parametrize("goal", [0.95, 1])
+def test_baseline_without_errors_is_refused_for_its_goal(goal, direction):
+    baseline = Baseline(np.ones(4096), np.ones(16), (1, 1), samples=256)
+    objective = Objective("accuracy", direction, goal, best=1)
+
+    assert count_samples_for_goal(baseline, objective) == 0
+    with pytest.raises(Invalid, match="has already reached the goal"):
+        choose_scale(baseline, objective, batch_rounds=1)
 
 
 def test_advice_for_a_generated_test_names_only_what_its_owner_can_change():
@@ -129,6 +141,6 @@ def test_skewed_rounds_raise_the_fee_until_luck_does_not_pay():
     terms = replace(terms, reward_rate=prices.rate, fee=prices.fee, min_gain=prices.min_gain)
 
     assert check_luck(scores, terms) == []
-    assert "by luck" in check_luck(scores, replace(terms, fee=ETH // 500))[0]
-    with pytest.raises(Invalid, match="luck would pay"):
-        check_luck(to_scores(1000 + 100 * NORMAL[0]), replace(terms, rounds=16, fee=1, min_gain=1))
+    assert "by luck" in check_luck(scores, replace(terms, fee=ETH // 500))[0].message
+    with pytest.raises(Invalid, match="Luck would pay"):
+        decide(check_luck(to_scores(1000 + 100 * NORMAL[0]), replace(terms, rounds=16, fee=1, min_gain=1)))

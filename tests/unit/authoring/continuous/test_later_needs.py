@@ -1,5 +1,6 @@
 """Creation packs what only a better model makes the test import, and neither more nor a refusal for dead code."""
 
+import re
 from textwrap import dedent, indent
 
 import pytest
@@ -8,7 +9,7 @@ from zarathustra.authoring.continuous.own_code import OwnFile
 from zarathustra.authoring.continuous.packing.installed import importing_beside
 from zarathustra.authoring.continuous.packing.later_needs import add_later_needs, check_unmet_needs
 from zarathustra.authoring.continuous.packing.selection import Selection
-from zarathustra.core.errors import Invalid
+from zarathustra.core.findings import Rule
 
 LIBRARIES = {
     "second": "def solve():\n    import third\n\ndef export():\n    import fourth\n",
@@ -45,9 +46,9 @@ def pack(tmp_path, monkeypatch):
         with importing_beside(file.path):
             selection = Selection(["lab"], file.path)
             needs, _ = add_later_needs(file, selection, [], may_stub=True)
-            warnings = check_unmet_needs(needs, file, selection)
+            findings = list(check_unmet_needs(needs, file, selection))
         usable = [name for name in (*LIBRARIES, "scipy", "pytest") if selection.provides(name)]
-        return [*usable, *selection.stubs], warnings
+        return [*usable, *selection.stubs], findings
 
     return run
 
@@ -100,11 +101,12 @@ def test_optional_or_unreachable_code_needs_nothing(pack, branch, rest):
     ],
 )
 def test_private_file_must_be_named(pack, branch, rest, name):
-    with pytest.raises(Invalid, match=rf"own\.py, line 3, .* add '{name}' to `packages`"):
-        pack(branch, rest)
+    _, (finding,) = pack(branch, rest)
+    assert finding.rule is Rule.UNPACKED_CODE
+    assert re.match(rf"own\.py, line 3, .* add '{name}' to `packages`", str(finding))
 
 
 @pytest.mark.parametrize("module", ["absent", "socket"])
 def test_module_that_cannot_be_packed_gets_a_warning(pack, module):
     _, (warning,) = pack(f"import {module}")
-    assert warning.startswith(f"own.py, line 3, imports {module}, which cannot be packed")
+    assert warning.message.startswith(f"own.py, line 3, imports {module}, which cannot be packed")

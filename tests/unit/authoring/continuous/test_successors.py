@@ -10,9 +10,8 @@ from tests.kit.saved_projects import write_project_without_a_goal
 from zarathustra.authoring.continuous.drafts import ContinuousOptions
 from zarathustra.authoring.continuous.limits import Size
 from zarathustra.authoring.continuous.own_code import OwnFile, Repetition
-from zarathustra.authoring.continuous.successor_baseline import require_collapse_is_seen
+from zarathustra.authoring.continuous.successor_baseline import check_collapse_is_seen
 from zarathustra.authoring.continuous.successors import inherit_options
-from zarathustra.core.errors import Invalid
 from zarathustra.formats.work import Effort
 from zarathustra.sdk.projects.folder import load_artefacts
 
@@ -40,6 +39,6 @@ def test_direction_does_not_carry_over_to_another_metric_or_best_value(tmp_path,
 def test_collapsed_champion_is_refused_unless_nearly_every_test_sees_its_failure(failure):
     leads, size = np.array([failure] + 49 * [0.25]), Size(Effort(256, 32), 0, ())
 
-    with pytest.raises(Invalid, match="would win about 1 in 2 of"):  # 0.98 ** 32
-        require_collapse_is_seen(leads, size)
-    require_collapse_is_seen(leads, replace(size, repetition=Repetition(16, 32)))
+    (finding,) = check_collapse_is_seen(leads, size)
+    assert "would win about 1 in 2 of" in finding.message  # 0.98 ** 32
+    assert not list(check_collapse_is_seen(leads, replace(size, repetition=Repetition(16, 32))))

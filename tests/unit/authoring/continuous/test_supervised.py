@@ -70,7 +70,7 @@ def test_only_f1_of_several_binary_outputs_gets_a_warning(metric, target, shape,
 
     warnings = check_pooled_outputs(OwnFile(Path("data.py"), source), model, find_metric(metric))
 
-    assert ["3 binary outputs" in warning for warning in warnings] == ([True] if is_pooled else [])
+    assert ["3 binary outputs" in warning.message for warning in warnings] == ([True] if is_pooled else [])
 
 
 @pytest.mark.parametrize(

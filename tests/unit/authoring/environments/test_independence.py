@@ -12,11 +12,12 @@ from zarathustra.authoring.environments import independence
 from zarathustra.authoring.environments.differences import have_different_means, is_far_below, is_recovered
 from zarathustra.authoring.environments.playing import POLICY_EPISODES, Player, summarize_observation
 from zarathustra.authoring.environments.sources import opening
-from zarathustra.authoring.environments.unseeded import require_same_episodes_without_seed
+from zarathustra.authoring.environments.unseeded import check_unseeded_resets
+from zarathustra.core.findings import decide
 
 STEPS = 4
 EXPERT_ACTION = 9  # which no random action equals
-PLAYER = Player([0, 1, 2], lambda _observation, _rng: EXPERT_ACTION, STEPS)
+PLAYER = Player([0, 1, 2], lambda *_: (EXPERT_ACTION, None), STEPS)
 NOISE = {
     "np_random": lambda env: env.np_random.normal(),
     "numpy": lambda _env: np.random.normal(),
@@ -90,17 +91,17 @@ def fixed_effort(monkeypatch):
     "noise", ["np_random", "numpy", "random", "unseeded", "unseeded global", "private", "seeded global", "shifted seed"]
 )
 def test_any_generator_and_a_harmless_counter_pass(noise):
-    independence.require_independent_episodes(PLAYER, source(noise), 16)
-    require_same_episodes_without_seed(PLAYER, source(noise))
-    independence.require_varied_episodes(PLAYER, source(noise))
-    independence.require_same_environment(PLAYER, source(noise), source(noise))
+    decide(independence.check_independence(PLAYER, source(noise), 16))
+    decide(check_unseeded_resets(PLAYER, source(noise)))
+    decide(independence.check_variety(PLAYER, source(noise)))
+    decide(independence.check_published_source(PLAYER, source(noise), source(noise)))
 
 
 def test_sticky_action_that_survives_a_reset_passes():
     sticky = source(bonus=lambda env: env.last_action * (env.np_random.random() < 0.2))
     assert independence._compare_reused_with_new(PLAYER, sticky, 16)
-    independence.require_independent_episodes(PLAYER, sticky, 16)
-    require_same_episodes_without_seed(PLAYER, sticky)
+    decide(independence.check_independence(PLAYER, sticky, 16))
+    decide(check_unseeded_resets(PLAYER, sticky))
 
 
 @pytest.mark.parametrize(
@@ -121,7 +122,7 @@ def test_sticky_action_that_survives_a_reset_passes():
 )
 def test_state_between_episodes_is_refused(noise, bonus):
     with pytest.raises(Invalid, match=r"when it is new than when it is reused.*np_random"):
-        independence.require_independent_episodes(PLAYER, source(noise, bonus), 16)
+        decide(independence.check_independence(PLAYER, source(noise, bonus), 16))
 
 
 @pytest.mark.parametrize("noise", ["np_random", "numpy", "seeded global", "shifted seed"])
@@ -136,7 +137,7 @@ def test_state_between_episodes_is_refused(noise, bonus):
 )
 def test_counter_that_a_seed_restarts_is_refused_though_only_rewards_show_it(noise, bonus):
     with pytest.raises(Invalid, match="other rewards when `reset` gets a seed"):
-        require_same_episodes_without_seed(PLAYER, source(noise, bonus))
+        decide(check_unseeded_resets(PLAYER, source(noise, bonus)))
 
 
 @pytest.mark.parametrize(
@@ -150,31 +151,31 @@ def test_counter_that_a_seed_restarts_is_refused_though_only_rewards_show_it(noi
 )
 def test_seed_that_changes_the_distribution_of_rewards_is_refused(noise, bonus):
     with pytest.raises(Invalid, match="other average observations or rewards when `reset` gets a seed"):
-        require_same_episodes_without_seed(PLAYER, source(noise, bonus))
+        decide(check_unseeded_resets(PLAYER, source(noise, bonus)))
 
 
 def test_week_that_starts_on_a_random_day_passes():
     week = source("none", lambda env: (env.day + np.random.default_rng(env.first_seed).integers(7)) % 7)
-    require_same_episodes_without_seed(PLAYER, week)
+    decide(check_unseeded_resets(PLAYER, week))
 
 
 @pytest.mark.parametrize("noise", ["np_random", "unseeded"])
 def test_shared_state_is_refused_unless_a_round_has_one_episode(noise):
     shelf = source(noise, lambda env: env.module.stock)
-    with pytest.raises(Invalid, match="copies of the environment share state"):
-        independence.require_independent_episodes(PLAYER, shelf, 2)
-    independence.require_independent_episodes(PLAYER, shelf, 1)
+    with pytest.raises(Invalid, match="Copies of the environment share state"):
+        decide(independence.check_independence(PLAYER, shelf, 2))
+    decide(independence.check_independence(PLAYER, shelf, 1))
 
 
 @pytest.mark.parametrize("noise", ["none", "fixed", "reseeded"])
 def test_environment_that_ignores_its_seed_is_refused(noise):
     with pytest.raises(Invalid, match="same episode for every seed"):
-        independence.require_varied_episodes(PLAYER, source(noise))
+        decide(independence.check_variety(PLAYER, source(noise)))
 
 
 def test_randomness_that_only_a_good_policy_reaches_counts():
     late = source("none", lambda env: env.expert_steps and env.np_random.random())
-    independence.require_varied_episodes(PLAYER, late)
+    decide(independence.check_variety(PLAYER, late))
 
 
 def test_rounding_is_no_difference_but_a_small_bonus_is():

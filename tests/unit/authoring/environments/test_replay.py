@@ -9,9 +9,10 @@ from zarathustra import Invalid
 from zarathustra.authoring.environments import aging, counters, replay
 from zarathustra.authoring.environments.playing import Player
 from zarathustra.authoring.environments.sources import opening
+from zarathustra.core.findings import Rule, decide
 
 # An episode is won by the right action in each of its 8 steps, which random actions do once in 6,561 episodes.
-PLAYER = Player([0, 1, 2], lambda _observation, _rng: 0, 8)
+PLAYER = Player([0, 1, 2], lambda *_: (0, None), 8)
 GAME = """
 import collections, dataclasses, logging, time, types
 import numpy as np
@@ -68,12 +69,13 @@ def _count_episodes_instead_of_seconds(monkeypatch):
 
 def check(
     at_end="pass",
-    require=replay.require_lasting_episodes,
+    require=replay.check_replays,
     *,
     before="",
     on_seed="",
     generator="self.np_random",
     noise="0",
+    accepted=(),
 ):
     source = GAME.format(at_end=at_end, before=before, on_seed=on_seed, generator=generator, noise=noise)
 
@@ -84,7 +86,7 @@ def check(
             exec(source, names)  # noqa: S102
             yield make
 
-    require(PLAYER, open_game)
+    decide(require(PLAYER, open_game), accepted)
 
 
 @pytest.mark.parametrize(
@@ -126,6 +128,12 @@ def test_curriculum_beyond_all_replays_is_found_by_its_counter(name, at_end):
         check(at_end)
 
 
+def test_only_a_change_that_playing_has_not_shown_can_be_accepted():
+    check("wins += won; level = wins > 1_000_000", accepted=[Rule.LATE_CURRICULUM])
+    with pytest.raises(Invalid, match="dependent-episodes"):
+        check(COUNT_TO_50, accepted=[Rule.LATE_CURRICULUM])
+
+
 def test_schedule_is_found_although_no_episode_can_be_repeated():
     with pytest.raises(Invalid, match=r"once its counters \(`TOTAL`\) are far ahead"):
         check("TOTAL += 8; level = TOTAL > 200_000", noise="unseeded.normal()")
@@ -150,7 +158,7 @@ def test_schedule_is_found_although_no_episode_can_be_repeated():
         pytest.param({"before": "assert False"}, id="every episode fails"),
     ],
 )
-@pytest.mark.parametrize("require", [replay.require_lasting_episodes, aging.require_no_aging])
+@pytest.mark.parametrize("require", [replay.check_replays, aging.check_aging])
 def test_environment_that_stays_the_same_passes(parts, require):
     check(require=require, **parts)
 
@@ -158,7 +166,7 @@ def test_environment_that_stays_the_same_passes(parts, require):
 @pytest.mark.parametrize("noise", ["0", "unseeded.normal() / 10"])
 def test_change_after_many_different_episodes_is_refused(noise):
     with pytest.raises(Invalid, match="when it is new than when it is reused"):
-        check("cache[tuple(self.code)] = won; level = len(cache) > 800", aging.require_no_aging, noise=noise)
+        check("cache[tuple(self.code)] = won; level = len(cache) > 800", aging.check_aging, noise=noise)
 
 
 def test_output_of_an_environment_is_hidden_only_during_the_check(caplog, capsys):

@@ -1,6 +1,6 @@
 """Provides for the imports and data files that the trial has not reached, but that a better model may."""
 
-from collections.abc import Collection, Iterable
+from collections.abc import Collection, Iterable, Iterator
 from contextlib import suppress
 from importlib.util import find_spec
 from typing import Final
@@ -9,7 +9,7 @@ from zarathustra.authoring.continuous.own_code import OwnFile
 from zarathustra.authoring.continuous.packing.reachable import Need, ReachableCode
 from zarathustra.authoring.continuous.packing.selection import Selection
 from zarathustra.core.errors import Invalid
-from zarathustra.core.reasons import Reason
+from zarathustra.core.findings import Finding, Rule
 from zarathustra.formats.python_imports import is_scipy
 from zarathustra.scoring.owner_code.bytecode import FILE_NAME
 
@@ -64,38 +64,39 @@ def _try_to_add(selection: Selection, module: str, *, may_stub: bool) -> bool:
     return False
 
 
-def check_unmet_needs(needs: Iterable[Need], evaluator: OwnFile, selection: Selection) -> list[str]:
-    """Return a warning for each module that the owner's likely code imports, but that operators cannot have.
+def check_unmet_needs(needs: Iterable[Need], evaluator: OwnFile, selection: Selection) -> Iterator[Finding]:
+    """Yield a finding for each module or file that the owner's likely code needs, but that operators will lack.
 
-    Raises Invalid for a file or module that is missing only because it may be private, and its owner has not named it.
+    It is an objection if the file is missing only because it may be private, and its owner has not named it.
     """
-    warnings: dict[str, str] = {}
+    findings: dict[str, Finding] = {}
     for need in needs:
         if not (need.context.is_own and need.context.is_likely):
             continue
-        place = describe_place(evaluator, need.context.path, need.line)
+        place, top_module = describe_place(evaluator, need.context.path, need.line), need.name.partition(".")[0]
         if need.is_file:
             if selection.lacks_data(need.name):
-                raise _ask_to_name(f"{place}, reads {need.name}", need.name, "FileNotFoundError")
-        elif not selection.provides(need.name):
-            top_module = need.name.partition(".")[0]
-            if selection.is_private(top_module):
-                raise _ask_to_name(f"{place}, imports {top_module}", top_module, "ImportError")
-            if not need.context.is_in_function and not selection.stubs.keys().isdisjoint({need.name, top_module}):
-                continue  # the file loads, and may never use it
-            warnings.setdefault(
-                top_module,
+                findings.setdefault(need.name, _ask_to_name(f"{place}, reads", need.name, "FileNotFoundError"))
+        elif selection.provides(need.name):
+            continue
+        elif selection.is_private(top_module):
+            findings.setdefault(top_module, _ask_to_name(f"{place}, imports", top_module, "ImportError"))
+        # A file that imports a stub at its top loads, and may never use it.
+        elif need.context.is_in_function or selection.stubs.keys().isdisjoint({need.name, top_module}):
+            why = (
                 f"{place}, imports {need.name}, which cannot be packed. Your module's test does not run that line, but "
-                "a model whose test needs it is invalid. Use NumPy, SciPy or an installed pure-Python library there.",
+                "a model whose test needs it is invalid."
             )
-    return list(warnings.values())
+            remedy = "Use NumPy, SciPy or an installed pure-Python library there."
+            findings.setdefault(top_module, Finding(Rule.UNPACKABLE_IMPORT, why, remedy))
+    yield from findings.values()
 
 
 def describe_place(evaluator: OwnFile, path: str, line: int) -> str:
     return f"{evaluator.path.name if path == FILE_NAME else path}, line {line}"
 
 
-def _ask_to_name(use: str, name: str, error: str) -> Invalid:
-    why = f"{use}, which is not packed, so a model that leads the test there would be invalid"
-    cure = f"To publish it, add {name!r} to `packages` (--packages). If the test can do without it, catch {error}"
-    return Invalid(Reason.BAD_EVALUATOR, f"{why}. {cure}")
+def _ask_to_name(use: str, name: str, error: str) -> Finding:
+    why = f"{use} {name}, which is not packed, so a model that leads the test there would be invalid."
+    remedy = f"To publish it, add {name!r} to `packages` (--packages). If the test can do without it, catch {error}."
+    return Finding(Rule.UNPACKED_CODE, why, remedy)

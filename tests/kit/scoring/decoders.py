@@ -5,12 +5,15 @@ python -m tests.kit.scoring.decoders LIBRARY COUNT       prints the digests of r
 
 import hashlib
 import json
+import os
+import subprocess
 import sys
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
 import numpy as np
 
+from tests.kit.paths import ROOT
 from zarathustra.formats.decoder.adapter import CONFIG_FILE, TENSORS_FILE, AdapterRules, pack_adapter, parse_adapter
 from zarathustra.formats.decoder.config import read_config
 from zarathustra.scoring.decoder.base import open_base, prepare_weights
@@ -184,6 +187,21 @@ def digest_random_decoder(seed, kernels):
     return f"{seed}: {hashlib.sha256(repr(results).encode()).hexdigest()[:16]}"
 
 
+class ExactKernels(NativeDecoderKernels):
+    """Allocates with malloc and without a margin, so that AddressSanitizer sees the ends of each array."""
+
+    def allocate(self, shape, dtype):
+        return np.zeros(shape, dtype)
+
+
+def digest_in_subprocess(python, library, count, environment):
+    """Return the digests of random decoders from another Python interpreter."""
+    command = [*python, "-u", "-m", __name__, str(library), str(count)]
+    run = subprocess.run(command, cwd=ROOT, env=os.environ | environment, capture_output=True, text=True, check=False)  # noqa: S603
+    assert run.returncode == 0, run.stderr
+    return run.stdout.splitlines()
+
+
 if __name__ == "__main__":
     for number in range(int(sys.argv[2])):
-        print(digest_random_decoder(number, NativeDecoderKernels(Path(sys.argv[1]), max_rows=1 + number % 40)))  # noqa: T201
+        print(digest_random_decoder(number, ExactKernels(Path(sys.argv[1]), max_rows=1 + number % 40)))  # noqa: T201

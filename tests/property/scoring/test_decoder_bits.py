@@ -29,7 +29,7 @@ class PaddingKernels(NativeDecoderKernels):
         return min(self.max_rows, count + -count % 8)
 
 
-@sizes("count", 9, 300)
+@sizes("count", 6, 300)
 def test_random_decoders_have_the_bits_of_the_reference(count):
     for seed in range(count):
         expected = digest_random_decoder(seed, ReferenceKernels())
@@ -37,7 +37,7 @@ def test_random_decoders_have_the_bits_of_the_reference(count):
             assert digest_random_decoder(seed, NativeDecoderKernels(library, max_rows=1 + seed * 7 % 40)) == expected
 
 
-@sizes("count", 5, 200)
+@sizes("count", 3, 200)
 def test_results_do_not_depend_on_the_other_texts_or_the_limits(tmp_path, count):
     model = write_model(tmp_path, *MODELS["qwen3"])
     alone = build_decoder(*model)

@@ -11,9 +11,11 @@ from pathlib import Path
 
 import pytest
 
+from tests.kit.scoring import decoders
 from tests.kit.scoring.float32 import FORESTS, WIDE_TILES, digest_in_subprocess, digest_network
 from tests.kit.sizes import NIGHTLY_NETWORKS
 from tools.kernels import LANGUAGE, SOURCES, TARGETS, compile_kernels
+from zarathustra.scoring.decoder.native import load_decoder_kernels
 from zarathustra.scoring.float32.native import load_kernels
 
 pytestmark = pytest.mark.slow
@@ -22,11 +24,23 @@ SANITIZERS = ("-fsanitize=address", "-fsanitize=undefined", "-fno-sanitize-recov
 FLAGS = (*TARGETS["avx2"], *LANGUAGE, *SANITIZERS, "-O1", "-g", "-fPIC", "-shared", "-nostdlib", "-Wno-psabi")
 
 
-def fuzz(library: Path, family: str, count: int) -> subprocess.CompletedProcess[str]:
+def build_environment() -> dict[str, str]:
     runtimes = [find_library(name) for name in ("asan", "ubsan")]
     assert all(runtimes), "install GCC, or Debian's libasan8 and libubsan1"
-    environment = {"LD_PRELOAD": " ".join(runtimes), "ASAN_OPTIONS": "detect_leaks=0"}  # Python itself leaks at exit
-    return digest_in_subprocess([sys.executable], library, family, range(count), environment)
+    return {"LD_PRELOAD": " ".join(runtimes), "ASAN_OPTIONS": "detect_leaks=0"}  # Python itself leaks at exit
+
+
+def fuzz(library: Path, family: str, count: int) -> subprocess.CompletedProcess[str]:
+    return digest_in_subprocess([sys.executable], library, family, range(count), build_environment())
+
+
+@pytest.mark.parametrize("tiles", [(), (WIDE_TILES,)], ids=["narrow tiles", "wide tiles"])
+def test_decoder_passes_sanitizers_and_stays_bit_identical(tmp_path: Path, tiles: tuple[str, ...]) -> None:
+    compile_kernels((*FLAGS, *tiles), tmp_path / "sanitized.so")
+
+    digests = decoders.digest_in_subprocess([sys.executable], tmp_path / "sanitized.so", 200, build_environment())
+
+    assert digests == [decoders.digest_random_decoder(seed, load_decoder_kernels()) for seed in range(200)]
 
 
 @pytest.mark.parametrize("tiles", [(), (WIDE_TILES,)], ids=["narrow tiles", "wide tiles"])

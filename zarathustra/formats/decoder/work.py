@@ -13,7 +13,7 @@ MIN_RANK: Final = 32  # a smaller rank takes as long, because the kernels comput
 STREAMED_WEIGHT: Final = 12  # to read a weight from memory, which a step does however few texts it has
 STREAMED_CACHE: Final = 24  # to read a float of the cache, which each text of a step has for itself
 CACHED_ATTENTION: Final = 2  # for a multiply-add of attention, where many rows read the same keys
-LAYER_CALLS: Final = 2  # a layer's bound calls together take as long as this many calls of NumPy
+LAYER_CALLS: Final = 32  # to bind a layer's kernels again, because a text has ended, and to call them
 STEP_CALLS: Final = 40  # to prepare a pass and read its result
 
 

@@ -54,7 +54,7 @@ class Decoder:
         An answer ends after its maximum of tokens, after a stop id, which it includes, or before a token that has a
         non-finite logit. Raises Invalid if a prompt is empty, has an unknown id, or could grow beyond `max_length`.
         """
-        limits = [max_new_tokens] * len(prompts) if isinstance(max_new_tokens, int) else max_new_tokens
+        limits = np.broadcast_to(max_new_tokens, len(prompts)).tolist()
         texts = {}
         for number, (prompt, limit) in enumerate(zip(prompts, limits, strict=True)):
             if not len(prompt):

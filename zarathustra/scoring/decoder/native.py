@@ -1,5 +1,7 @@
 """The decoder's kernels in C. As in `float32.native`, every size is read from the shape of an array, and checked."""
 
+import mmap
+from math import prod
 from pathlib import Path
 from typing import Any, Final
 
@@ -11,7 +13,7 @@ from zarathustra.scoring.decoder.kernels import LOGIT_CHUNK, SLOT_BLOCK, Cache, 
 from zarathustra.scoring.decoder.matrix import PANEL, Matrix, count_panels
 from zarathustra.scoring.decoder.reference import CACHE_BYTES, MAX_ROWS, ReferenceKernels
 from zarathustra.scoring.float32.arena import Call, allocate_aligned
-from zarathustra.scoring.float32.native import NativeKernels, Sizes, find_libraries, to_sizes
+from zarathustra.scoring.float32.native import FLOAT_BYTES, NativeKernels, Sizes, find_libraries, to_sizes
 from zarathustra.scoring.float32.reference import Array, compute_attention_scale
 
 _PRECISIONS: Final = {DTYPES["F32"]: 0, DTYPES["F16"]: 1, DTYPES["BF16"]: 2}  # the C enum `Precision`
@@ -33,6 +35,14 @@ class NativeDecoderKernels(ReferenceKernels):
         self.name, self._bind = native.name, native.bind
         self._packed_rows = allocate_aligned(self._measure("measure_projection"))
         self._scores = allocate_aligned(0)
+
+    def allocate(self, shape: tuple[int, ...], dtype: type[np.float32 | np.int32]) -> NDArray[Any]:
+        # NumPy would ask for huge pages. Each head has its own part of the cache, so one token would then touch it all.
+        try:
+            memory = mmap.mmap(-1, FLOAT_BYTES * prod(shape), mmap.MAP_PRIVATE)
+        except OSError as error:
+            raise MemoryError(f"no memory for the decoder's array of the shape {shape}") from error
+        return np.frombuffer(memory, dtype).reshape(shape)
 
     def load_matrix(self, matrix: Matrix) -> Matrix:
         panels, bias = matrix.panels, matrix.bias

@@ -23,7 +23,7 @@ from zarathustra.scoring.float32.reference import (
     multiply,
 )
 
-MAX_ROWS: Final = 528
+MAX_ROWS: Final = 132  # one block of the C product; a larger pass only needs more memory
 CACHE_BYTES: Final = 2**29
 
 _FLOAT32: Final = Kernels()

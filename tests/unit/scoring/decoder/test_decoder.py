@@ -9,8 +9,9 @@ from tests.kit.scoring.decoders import MAX_LENGTH, MODELS, build_decoder, draw_c
 from zarathustra.core.errors import Invalid
 from zarathustra.scoring.decoder.base import open_base, prepare_weights
 from zarathustra.scoring.decoder.decoder import Decoder
-from zarathustra.scoring.decoder.native import load_decoder_kernels
+from zarathustra.scoring.decoder.native import NativeDecoderKernels, load_decoder_kernels
 from zarathustra.scoring.decoder.reference import ReferenceKernels
+from zarathustra.scoring.float32.native import find_libraries
 
 LLAMA = {"model_type": "llama"}
 SYSTEM = list(range(10, 30))
@@ -108,12 +109,14 @@ def test_shared_prefixes_and_uncounted_ends_cost_nothing(model):
 def test_cache_stays_within_its_budget(model):
     sizes = []
 
-    class Recording(ReferenceKernels):
+    class Recording(NativeDecoderKernels):
         def allocate(self, shape, dtype):
             sizes.append(4 * np.prod(shape))
             return super().allocate(shape, dtype)
 
-    decoder = build_decoder(*model, Recording(max_rows=8, cache_bytes=96 * 384))  # a token has 384 bytes
+    decoder = build_decoder(
+        *model, Recording(find_libraries()[0], max_rows=8, cache_bytes=96 * 384)
+    )  # a token has 384 bytes
     allocations = len(sizes)
     decoder.losses([[first, *SYSTEM] for first in range(6)], [[True] * 21] * 6)
 

@@ -23,6 +23,7 @@ import click
 from benchmarks.transfers import run_service
 from devnet.parts.anvil import Anvil
 from devnet.parts.ports import find_free_port
+from devnet.submitting import enter_untried
 from tests.kit.chain.accounts import TERMS
 from tests.kit.chain.market import (
     ACCOUNTS,
@@ -55,7 +56,6 @@ from zarathustra.sdk.network.config import NetworkFile
 from zarathustra.sdk.projects.definition import Artefacts
 from zarathustra.sdk.projects.models import fetch_model
 from zarathustra.sdk.publishing.owner import fund_project
-from zarathustra.sdk.submissions.flow import enter
 from zarathustra.sdk.submissions.tickets import TicketFolder
 from zarathustra.store.endpoints import rpc_endpoint
 from zarathustra.store.fetch import Fetcher
@@ -128,7 +128,7 @@ async def win(world: World, costs: Costs, champion: bytes, model: bytes) -> None
 
     market, client = world.market, world.contributor
     price = "0.001 ETH" if await market.reader.fetch_is_sealed(PROJECT) else None
-    entered = await costs.measure(SUBMIT, enter(client, world.tickets, PROJECT, model, force=True, min_reward=price))
+    entered = await costs.measure(SUBMIT, enter_untried(client, world.tickets, PROJECT, model, price))
 
     task = await market.open_task()
     seed = market.deployment.derive_seed(task, await market.tasks.fetch_seed_header(task.seed_block))

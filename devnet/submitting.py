@@ -3,23 +3,51 @@
 import asyncio
 import tempfile
 from pathlib import Path
+from typing import Final, NoReturn
 
 from devnet.accounts import POLL_SECONDS
 from zarathustra.chain.stored import RewardStatus
+from zarathustra.core.findings import Level, Rule
+from zarathustra.core.reasons import Reason
 from zarathustra.core.types import ProjectId, SubmissionIndex
 from zarathustra.files.user_files import read_parameters
 from zarathustra.sdk.network.client import Client, Reader
-from zarathustra.sdk.submissions.flow import enter
+from zarathustra.sdk.submissions.champion_check import DryRunImpossibleError
+from zarathustra.sdk.submissions.flow import Entered, enter
+from zarathustra.sdk.submissions.pricing import MinReward
 from zarathustra.sdk.submissions.tickets import TicketFolder
 
+# Some scripted models are meant to lose, and none of them is worth keeping secret.
+EVERY_OBJECTION: Final = frozenset(rule for rule in Rule if rule.level is Level.OBJECTION)
 
-async def submit(client: Client, project_id: ProjectId, model: Path | bytes, *, price: int = 0) -> SubmissionIndex:
-    """Seal a model, pay its bond, and offer it at a price, as `submission submit --force --min-reward` does."""
+
+async def submit(
+    client: Client, project_id: ProjectId, model: Path | bytes, *, price: int | str = 0
+) -> SubmissionIndex:
+    """Seal a model, pay its bond, and offer it at a price."""
     content = read_parameters(model) if isinstance(model, Path) else model
     with tempfile.TemporaryDirectory() as folder:
-        tickets = TicketFolder(Path(folder))
-        entered = await enter(client, tickets, project_id, content, notify=lambda _: None, force=True, min_reward=price)
-    return entered.index
+        return (await enter_untried(client, TicketFolder(Path(folder)), project_id, content, price)).index
+
+
+async def enter_untried(
+    client: Client, tickets: TicketFolder, project_id: ProjectId, model: bytes, price: MinReward = None
+) -> Entered:
+    """Submit a model as `submission submit` does, but silently, without a dry run, and whatever its checks find."""
+    return await enter(
+        client,
+        tickets,
+        project_id,
+        model,
+        notify=lambda _: None,
+        score=_skip_dry_run,
+        accepted=EVERY_OBJECTION,
+        min_reward=price,
+    )
+
+
+async def _skip_dry_run(*_arguments: object) -> NoReturn:
+    raise DryRunImpossibleError(Reason.SANDBOX_UNAVAILABLE, "the CPUs are left to the operators")
 
 
 async def wait_for_release(reader: Reader, project_id: ProjectId, index: SubmissionIndex) -> None:

@@ -1,6 +1,9 @@
 """Stand-ins for a submission's dry run, for tests that need no sandbox."""
 
+from typing import Any
+
 from zarathustra.core.errors import Retry
+from zarathustra.core.findings import parse_accept
 from zarathustra.core.outcomes import Outcome
 from zarathustra.core.reasons import Reason
 from zarathustra.sdk.evaluation.dry_runs import Trial
@@ -9,6 +12,12 @@ from zarathustra.sdk.submissions.champion_check import TryModel
 
 async def lack_sandbox(*_: object) -> Trial:
     raise Retry(Reason.SANDBOX_UNAVAILABLE, "this is a laptop")
+
+
+# The tests' models have a few weights, and many of their projects are on older markets.
+EXPOSED = parse_accept(["unsealed-model", "model-fits-in-scores"])
+FORCED = EXPOSED | parse_accept(force=True)
+UNTRIED: dict[str, Any] = {"score": lack_sandbox, "accepted": FORCED}  # the quickest way to get a model into a queue
 
 
 async def never_score(*_: object) -> Trial:

@@ -7,6 +7,7 @@ from pathlib import Path
 
 from tests.kit.chain.hooked_rpc import HookedRpc
 from tests.kit.drop_box import serve_drop_box
+from tests.kit.dry_runs import EXPOSED, FORCED
 from tests.kit.scoring.artefacts import square_parameters, square_request
 from tests.kit.simnet.accounts import CONTRIBUTOR_KEYS, ETHER, build_client
 from tests.kit.simnet.connections import OperatorStore
@@ -81,7 +82,7 @@ async def contribute(net: Simnet, project_id: ProjectId, number: int, folder: Pa
     await asyncio.sleep(6 * number)  # one period apart, so that they commit in this order
     model = square_parameters(noise=0.6 + number / 100 if number % 3 else 0.5 - number / 30)
     tickets, options = TicketFolder(folder / str(number)), {"notify": notices.append, "score": try_in_process}
-    options["force"] = number % 3 > 0  # an earlier winner can already have overtaken these
+    options["accepted"] = FORCED if number % 3 else EXPOSED  # an earlier winner can already have overtaken these
     entered = await enter(client, tickets, project_id, model, lambda *step: steps.append(step), **options)
     await Extender(client, project_id, entered.index, notify=notices.append).wait_for_outcome()
     return entered.index, compute_cid(model), entered.ticket.parameters_cid

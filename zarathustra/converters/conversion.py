@@ -3,7 +3,7 @@
 import warnings
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, field
 from functools import partial
 from math import prod
 from typing import TYPE_CHECKING, Any, Final
@@ -22,6 +22,8 @@ from zarathustra.converters.tabular.columns import DECLARE_TABLE, Columns
 from zarathustra.converters.tabular.names import are_default_names
 from zarathustra.converters.verification import Original, verify
 from zarathustra.core.errors import Invalid
+from zarathustra.core.findings import Finding, Rule, decide
+from zarathustra.core.formatting.sentences import to_sentence
 from zarathustra.core.reasons import Reason
 from zarathustra.formats.architecture import Architecture
 from zarathustra.formats.model_file import read_model
@@ -35,7 +37,6 @@ from zarathustra.telemetry.activity import show_activity
 if TYPE_CHECKING:
     from zarathustra.converters.edits.fitted_table import FittedTable
 
-OVERRIDE: Final = "To save or submit it all the same, pass `force=True` (--force)"
 CHOICE_ROWS: Final = 2048
 FEWER_TREES: Final = "Use fewer or shallower trees (n_estimators, max_depth, num_leaves)"
 SMALLER: Final = "Use a smaller model, such as one with fewer or narrower layers"
@@ -63,9 +64,13 @@ class _Project:
     targets: Array | None
     wanted: Wanted
     fitted_on: "FittedTable | None"
-    force: bool
+    report: Callable[[Finding], None]
     needs_fitted_on: bool
     readings: dict[type, Reading] = field(default_factory=dict)
+
+
+def _refuse(finding: Finding) -> None:
+    decide([finding])
 
 
 def import_model(  # noqa: PLR0913  (what is known of the project, and how strict to be)
@@ -77,7 +82,7 @@ def import_model(  # noqa: PLR0913  (what is known of the project, and how stric
     outputs: Wanted = None,
     targets: Array | None = None,
     fitted_on: Any = None,
-    force: bool = False,
+    report: Callable[[Finding], None] = _refuse,
     needs_fitted_on: bool = False,
 ) -> bytes:
     """Convert a fitted model, or its file given as a path or bytes, to a project's model file, and verify the result.
@@ -95,8 +100,8 @@ def import_model(  # noqa: PLR0913  (what is known of the project, and how stric
     "inferred" is like the default, but warns if probabilities become logits.
 
     `fitted_on` is the table that was passed to `fit`, and needs all of the project's `rows`. If its columns were
-    edited, or the model's own code loses over 1 % of the test rows to new texts, the model is refused, or with `force`
-    there is a warning. Without the table, signs of an edit give a warning, or with `needs_fitted_on` that refusal.
+    edited, or the model's own code loses over 1 % of the test rows to new texts, `report` gets a finding, and by
+    default refuses the model. Without the table, signs of an edit give a warning, or with `needs_fitted_on` a finding.
 
     Raises Invalid if the model is unsupported, does not fit the project, or predicts differently after the conversion.
     Warns if it has to guess how the model saw the data.
@@ -114,7 +119,7 @@ def import_model(  # noqa: PLR0913  (what is known of the project, and how stric
     inferred: Wanted = target and ("logits" if target.classes else "values")
     wanted = (inferred or outputs) if outputs in (None, "inferred") else outputs
     real, notes = _select_rows(rows, architecture), list[str]()
-    project = _Project(architecture, preprocessing, real, targets, wanted, table, force, needs_fitted_on and is_table)
+    project = _Project(architecture, preprocessing, real, targets, wanted, table, report, needs_fitted_on and is_table)
     converted: list[tuple[list[Adapted], bytes]] = []
     with _silence_warnings(), show_activity(lambda: f"converting and checking: {len(converted)} of {len(loaded)} done"):
         for member in loaded:
@@ -154,7 +159,8 @@ def _convert_and_verify(model: Any, project: _Project, notes: list[str]) -> tupl
     else:
         with _translate_attribute_errors(model):
             predictions, original = _convert_tabular(model, project)
-    notes += _compare_tables(project, original.columns, is_onnx=isinstance(model, OnnxFile))
+    if edits := _describe_edits(project, original.columns, is_onnx=isinstance(model, OnnxFile)):
+        project.report(Finding(Rule.EDITED_TABLE, to_sentence(edits)))
     labels = getattr(getattr(project.preprocessing, "target", None), "classes", ())
     has_names, choose = bool(original.columns and original.columns.names), partial(_choose_classes, project, notes)
     pairs = zip(predictions, architecture.output_shapes, strict=True)
@@ -175,31 +181,25 @@ def _convert_and_verify(model: Any, project: _Project, notes: list[str]) -> tupl
     return adapted, content
 
 
-def _compare_tables(project: _Project, columns: Columns | None, *, is_onnx: bool = False) -> list[str]:
-    """Raise Invalid(BAD_DATA) if the model was fitted on an edited table. With `force`, return that as a warning."""
+def _describe_edits(project: _Project, columns: Columns | None, *, is_onnx: bool = False) -> str:
+    """Return how the table that the model was fitted on differs from the project's, or ""."""
     if project.fitted_on is None or columns is None:
-        return []
-    problem = project.fitted_on.describe_edits(columns, by_name=is_onnx or bool(columns.names))
-    return _refuse_unless_forced(project, [problem] if problem else [])
+        return ""
+    return project.fitted_on.describe_edits(columns, by_name=is_onnx or bool(columns.names)) or ""
 
 
 def _review_columns(project: _Project, columns: Columns) -> list[str]:
-    """Return the warnings about a converted model of a table. Raises Invalid(BAD_DATA) for those that stop it."""
-    problems, doubts = list(columns.losses), []
-    if project.fitted_on is None:
-        signs = [*columns.list_doubts(), *columns.needs_categoricals]
-        doubts = [f"{'. Also, '.join(signs)}. {DECLARE_TABLE}"] if signs else []
-    elif project.fitted_on.has_strings:
-        problems += columns.needs_categoricals
-    if project.needs_fitted_on:
-        problems, doubts = [*problems, *doubts], []
-    return [*columns.warnings, *_refuse_unless_forced(project, problems), *doubts]
-
-
-def _refuse_unless_forced(project: _Project, problems: list[str]) -> list[str]:
-    if problems and not project.force:
-        raise Invalid(Reason.BAD_DATA, f"{problems[0]}. {OVERRIDE}")
-    return problems
+    """Report the findings about a converted model of a table, and return its warnings."""
+    for loss in columns.losses:
+        project.report(Finding(Rule.NEW_TEXTS, to_sentence(loss)))
+    if project.fitted_on is not None:
+        for line in columns.needs_categoricals if project.fitted_on.has_strings else ():
+            project.report(Finding(Rule.EDITED_TABLE, to_sentence(line)))
+    elif signs := ". Also, ".join([*columns.list_doubts(), *columns.needs_categoricals]):
+        if not project.needs_fitted_on:
+            return [*columns.warnings, f"{signs}. {DECLARE_TABLE}"]
+        project.report(Finding(Rule.SUSPECTED_EDIT, to_sentence(signs), to_sentence(DECLARE_TABLE)))
+    return list(columns.warnings)
 
 
 def _average(members: Sequence[Adapted], weights: Array, wanted: Wanted) -> Adapted:
@@ -305,8 +305,8 @@ def _convert_tabular(model: Any, project: _Project) -> tuple[list[Prediction], O
     try:
         codes = columns.infer_codes()
     except Invalid:
-        if problems := _compare_tables(replace(project, force=True), columns):  # the table shows the unknown encoding
-            raise Invalid(Reason.BAD_DATA, problems[0]) from None
+        if edits := _describe_edits(project, columns):  # the table shows the unknown encoding
+            raise Invalid(Reason.BAD_DATA, edits) from None
         raise
     if codes or read is not columns.read:
         columns = declare(columns.names, read=read, codes=codes)

@@ -26,6 +26,7 @@ RECIPIENT_BLOCKS: Final = 7_200  # how old a file's list of recipients may be at
 LATE_KEY_BLOCKS: Final = 100
 LEAKED_BYTES_PER_ATTEMPT: Final = 12  # that a Python evaluator can hide in a proposal's three scores
 FREE_TASKS: Final = 2  # of a submission that gets no verdict
+BYTES_PER_WEIGHT: Final = 4
 MATERIAL_LEAK_PERCENT: Final = 5  # of a model's tensors; a fifth of them, if each weight is rounded to a byte
 
 
@@ -172,14 +173,16 @@ def count_leaked_bytes(max_attempts: int) -> int:
     return LEAKED_BYTES_PER_ATTEMPT * max_attempts * FREE_TASKS
 
 
-def compute_exposed_size(max_attempts: int) -> int:
-    """Return the size of a model's tensors up to which that leak is a reason to hold the model back.
+def compute_exposed_size(max_attempts: int, submissions: int = 1) -> int:
+    """Return the size of a model's tensors up to which the leak of its `submissions` is a reason to hold it back.
 
-    The default number of attempts never is: only a model of a few hundred weights has anything to lose by it.
+    With default terms, the scores must be able to carry every weight, rounded to a byte. An owner who raises
+    `max_attempts` may mean to use the leak, so a part of the model is then enough.
     """
+    leaked = submissions * count_leaked_bytes(max_attempts)
     if max_attempts <= DEFAULT_ATTEMPTS:
-        return 0
-    return 100 * count_leaked_bytes(max_attempts) // MATERIAL_LEAK_PERCENT
+        return BYTES_PER_WEIGHT * leaked
+    return 100 * leaked // MATERIAL_LEAK_PERCENT
 
 
 def is_usable_key(public: bytes) -> bool:

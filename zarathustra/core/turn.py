@@ -78,7 +78,7 @@ def choose_plan(
     has_late_rival: bool = False,
     cap_loss: float = 0.0,
     is_cap_used_up: bool = False,
-    is_forced: bool = False,
+    accepts_cap: bool = False,
 ) -> Plan:
     """Decide whether to reveal a committed model or abandon it, after another model became the champion.
 
@@ -86,7 +86,7 @@ def choose_plan(
     model is revealed if it may still win. A missing dry run or a failed evaluator does not rule that out.
 
     An owner could use up the cap with a win of its own, and so get the next model in the queue for little or nothing.
-    So a model that loses half of its reward or more to the cap stays private, unless the submission was forced.
+    So a model that loses half of its reward or more to the cap stays private, unless its author accepts that.
 
     Older contracts have no `forfeit` function, and take the whole bond for a missed reveal or a worse model. There, the
     cheapest way out is to reveal the CID but withhold the file, which costs one fee. The file is revealed too if the
@@ -100,7 +100,7 @@ def choose_plan(
         return give_up
     loses_to_cap = is_cap_used_up if outcome is None else cap_loss >= MAX_CAP_LOSS
     if loses_to_cap:
-        return Plan.REVEAL if is_forced else give_up
+        return Plan.REVEAL if accepts_cap else give_up
     if chance != 0 or outcome in (None, Outcome.IMPROVED, Outcome.EVALUATOR_FAILED):
         return Plan.REVEAL
     if can_forfeit:

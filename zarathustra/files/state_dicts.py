@@ -24,6 +24,13 @@ WITHOUT_STATISTICS: Final = "Pass the Stable-Baselines3 model itself, with its V
 TORCH_TABLES: Final = ("_parameters", "_buffers", "_modules", "_flat_weights")
 
 
+class OtherClassError(Invalid):
+    """A model's tensors are not those of the owner's class."""
+
+    def __init__(self, cause: str) -> None:
+        super().__init__(Reason.BAD_SHAPE, f"{cause}. {OTHER_CLASS}")
+
+
 def encode_state(
     checkpoint: Mapping[str, Any], architecture: Architecture, base: bytes, attributes: Mapping[str, Any]
 ) -> bytes:
@@ -68,7 +75,7 @@ def match_state(
         # Outside of the prefix, a checkpoint may hold a loss or an optimizer's state, but no further layer.
         is_part = name.startswith(prefix) or name.endswith((".weight", ".bias"))
         if is_part and not name.endswith(COUNTER) and not (name.startswith(prefix) and name[len(prefix) :] in known):
-            raise Invalid(Reason.BAD_SHAPE, f"the project's model has no tensor `{name}`. {OTHER_CLASS}")
+            raise OtherClassError(f"the project's model has no tensor `{name}`")
     return found
 
 
@@ -83,10 +90,12 @@ def find_prefix(names: Collection[str], weights: tuple[StateTensor, ...]) -> str
     if not complete:
         first, *others = min(missing.values(), key=len)
         more = f" and {len(others)} more" if others else ""
-        remedy = MERGED if _lacks_adapter(first, names) else OTHER_CLASS
+        why = f"the model lacks the project's weight `{first}`{more}"
         if first.startswith(f"{NORMALIZER}."):
-            remedy = WITHOUT_STATISTICS
-        raise Invalid(Reason.BAD_SHAPE, f"the model lacks the project's weight `{first}`{more}. {remedy}")
+            raise Invalid(Reason.BAD_SHAPE, f"{why}. {WITHOUT_STATISTICS}")
+        if _lacks_adapter(first, names):
+            raise Invalid(Reason.BAD_SHAPE, f"{why}. {MERGED}")
+        raise OtherClassError(why)
     if complete[0] and len(complete) > 1:
         places = ", ".join(repr(prefix.rstrip(".")) for prefix in complete)
         raise Invalid(Reason.BAD_SHAPE, f"found several models, {places}: save the one that you mean")
@@ -107,13 +116,13 @@ def _validate_shape(name: str, tensor: Any, wanted: StateTensor) -> None:
     if (shape, is_complex) not in ((wanted.shape, wanted.is_complex), (wanted.stored_shape, False)):
         kind = "complex" if wanted.is_complex else "real"
         why = f"`{name}` has the shape {list(shape)}, but the project's is {kind} with the shape {list(wanted.shape)}"
-        raise Invalid(Reason.BAD_SHAPE, f"{why}. {OTHER_CLASS}")
+        raise OtherClassError(why)
 
 
 def read_tensor(one: StateTensor, found: Mapping[str, Any]) -> NDArray[Any]:
     first, *others = (to_real_array(found[name]).reshape(one.stored_shape) for name in one.names if name in found)
     if not all(np.array_equal(first, other, equal_nan=True) for other in others):
-        raise Invalid(Reason.BAD_SHAPE, f"the project ties {' and '.join(one.names)}, but they differ. {OTHER_CLASS}")
+        raise OtherClassError(f"the project ties {' and '.join(one.names)}, but they differ")
     return first
 
 

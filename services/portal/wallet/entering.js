@@ -18,9 +18,17 @@ const CID_PREFIX_LENGTH = 10; // about 13 bits of the hash: the portal must not 
 const CONVERTED = "entry.safetensors";
 const DOWNLOADS = "Your browser will download two files: the ticket and a copy of the entry. You need both to claim a prize yourself.";
 const UPGRADE_WARNING = "Do not upgrade this account to a smart account before the competition ends: on this market, that could void your entry.";
-const COULD_LEAK =
-  "This project allows so many attempts for each verdict that its evaluator could leak much of a model as small as yours, without paying. " +
-  "Nothing was paid. If you trust the evaluator, submit on the command line with --force.";
+// The ids of `zarathustra/core/findings.py`, with what the user must accept before any bond is paid.
+const UNSEALED = [
+  "unsealed-model",
+  "This project has a gate or is on an older market, so your model is uploaded unencrypted before it is scored. " +
+    "Anybody can read it, even if it earns nothing.",
+];
+const COULD_LEAK = [
+  "model-fits-in-scores",
+  "Your model is so small that the owner's Python evaluator could leak it through the public scores, without paying. " +
+    "Read the evaluator first.",
+];
 const PAYERS = [["Register for free", true], ["Pay the network fee myself", false]];
 
 export async function enter(session, options) {
@@ -39,12 +47,22 @@ export async function enter(session, options) {
     await requireNewModel(project, cid);
     await requireReward(project);
     await requireUpload(session, options, content);
+    await confirmExposure(dialog, project, content, options);
     entry = project.isSealed ? await seal(wallet, project, { content, cid }, entry, options) : (entry ?? (await createEntry(wallet, project, cid)));
     index = await commit(session, project, entry, options);
   }
   const isPlainOfSealed = isSealedTicket(entry.ticket) && cid === entry.ticket.model_cid;
   const file = entry.content ?? (isPlainOfSealed ? sealModel(content, entry.ticket) : content);
   return finishSubmission(session, { ...options, index }, { ticket: entry.ticket, content: file });
+}
+
+// If the owner could read the model without paying, go on only once the user has accepted that rule by its name.
+async function confirmExposure(dialog, project, content, { exposedSize }) {
+  const isSmall = countTensorBytes(content) <= Number(exposedSize ?? 0);
+  if (project.isSealed && !isSmall) return;
+  const [rule, warning] = project.isSealed ? COULD_LEAK : UNSEALED;
+  await dialog.confirm(`Accept ${rule}`, { text: "You could lose your model. Nothing has been paid yet.", warning });
+  dialog.say("Reading the chain…");
 }
 
 // Return the entry of a sealed model, with its file. One that was `drawn` earlier but not paid for is used again if it
@@ -54,7 +72,6 @@ async function seal(wallet, project, model, drawn, options) {
   if (price > project.maxReward) {
     throw new Error(`Your price is above the highest reward, ${project.currency.format(project.maxReward)}. Nothing was paid.`);
   }
-  if (countTensorBytes(model.content) <= Number(options.exposedSize ?? 0)) throw new Error(COULD_LEAK);
   if (await isChampion(project, model.content)) throw new Error("This model is already the champion. Nothing was paid.");
   const recipients = await fetchRecipients(project);
   const { operator_set: set, recipients: keys, price: earlierPrice } = drawn?.ticket ?? {};

@@ -13,6 +13,7 @@ import pytest
 from tests.chain.cli.test_hosting import host  # noqa: F401
 from tests.kit.chain.market import ACCOUNTS, OWNER, SALT, Verdict
 from tests.kit.command_line import run_command
+from tests.kit.dry_runs import FORCED
 from tests.kit.relayer import FreeEntrant
 from zarathustra.core.competition import Choice
 from zarathustra.core.errors import Invalid, Retry
@@ -56,10 +57,9 @@ async def test_grades_need_no_release_and_survive_close_a_new_roster_and_lost_fi
         rows[["id"]].assign(y=rows["x"] ** 2 / 100 + error).to_csv(tmp_path / f"{name}.csv", index=False)
     async with open_client(load_network(tmp_path / "network.json"), ACCOUNTS[OWNER]) as teacher:
         entries = [(await convert_model(teacher.reader, 1, tmp_path / "ben.csv"))[0]]
-        with pytest.raises(Invalid, match=r"far outside.*--force"):
+        with pytest.raises(Invalid, match=r"far outside.*--accept far-off-predictions"):
             await convert_model(teacher.reader, 1, tmp_path / "cleo.csv")
-        with pytest.warns(UserWarning, match="clipped"):
-            entries += [(await convert_model(teacher.reader, 1, tmp_path / "cleo.csv", force=True))[0]]
+        entries += [(await convert_model(teacher.reader, 1, tmp_path / "cleo.csv", accepted=FORCED))[0]]
         for link, entry in zip(links, entries, strict=True):
             await enter(host.relayer, parse_join_code(link["code"]), entry, local.spec.metadata.release_key)
         assert "deadline has not passed" in (await run("grades 1 --names roster.csv --save-entries saved", 1))[1]

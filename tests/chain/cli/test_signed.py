@@ -64,7 +64,9 @@ async def test_sealed_entry_is_paid_and_offered_by_another_account(shell: Shell)
 @on_unsealed_contracts
 async def test_signed_submission_is_paid_and_revealed_by_another_account(shell: Shell) -> None:
     payer, author = (format_address(compute_address(key)) for key in (PAYER, AUTHOR))
-    await shell.run("author", "submission", "sign-entry", "1", "model.safetensors", payer, "entry.json", "--force")
+    signing = "submission", "sign-entry", "1", "model.safetensors", payer, "entry.json", "--force"
+    assert "[unsealed-model]" in await shell.run("author", *signing, status=1)
+    await shell.run("author", *signing, "--accept", "unsealed-model")
     assert "has not paid the bond yet" in await shell.run("author", "submission", "resume")
     assert "submission 1 of project 1" in await shell.run("payer", "submission", "pay-entry", "entry.json")
     assert "bad_ticket" in await shell.run("author", "submission", "pay-entry", "entry.json", status=1)

@@ -109,10 +109,11 @@ async def test_resume_after_an_interrupted_commit_pays_one_bond(shell: Shell, si
 
 @on_unsealed_contracts
 async def test_second_model_waits_for_its_turn_and_can_be_stopped(shell: Shell) -> None:
-    assert (await shell.run("submit", "1", "model.safetensors", "--force")).status == 0
+    submit = "submit", "1", "model.safetensors", "--force", "--accept", "unsealed-model"
+    assert (await shell.run(*submit)).status == 0
     assert not [*(shell.folder / TICKETS).glob("*.safetensors")]  # deleted once operators have the model
     (shell.folder / "model.safetensors").write_bytes(build_random_parameters(load_artefacts().architecture, seed=8))
-    process = await shell.start("submit", "1", "model.safetensors", "--force")
+    process = await shell.start(*submit)
     advice = " ".join((await within(process.stdout.readuntil(b"sign-reveal 1 2 FILE"))).decode().split())
     assert re.search(r"around 20\S+ \S+ UTC you may stop .* before 20\S+ \S+ UTC.* whole bond of 0.2 ETH", advice)
     process.send_signal(signal.SIGINT)

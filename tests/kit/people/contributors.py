@@ -20,6 +20,7 @@ from tests.kit.chain.accounts import publish
 from tests.kit.chain.hooked_rpc import HookedRpc
 from tests.kit.chain.market import ETHER, IMPROVED, WORSE, Verdict, open_market
 from tests.kit.chain.winner_keys import publish_winners_key, read_as_operator
+from tests.kit.dry_runs import EXPOSED, FORCED
 from tests.kit.free_entry.chain import Chain, Network
 from tests.kit.line_project import LINE_TERMS, build_artefacts, build_model, compute_loss, open_with_key
 from tests.kit.people.history import Result
@@ -74,7 +75,8 @@ class Contributors:
         self, network: Network, chain: Chain, folder: Path, result: Result, *, force: bool = False, has_key: bool = True
     ) -> None:
         self._market, self._chain, self._result = open_market(chain, network.record), chain, result
-        self._random, self._force, self._has_key = Random(result.seed), force, has_key
+        self._random, self._has_key = Random(result.seed), has_key
+        self._accepted = FORCED if force else EXPOSED
         names = "Ada", "Ben", "Cleo"
         self._people = [
             Contributor(name, key, folder / name) for name, key in zip(names, CONTRIBUTOR_KEYS, strict=True)
@@ -133,7 +135,7 @@ class Contributors:
         async def submit(client: Client, tickets: TicketFolder) -> None:
             model = (await convert_and_check(client.reader, self._project, person.model)).content
             score = partial(self._dry_run, person)
-            entered = await enter(client, tickets, self._project, model, score=score, force=self._force)
+            entered = await enter(client, tickets, self._project, model, score=score, accepted=self._accepted)
             entered.end(tickets, is_final=False)
 
         await self._run(person, submit, requests)

@@ -43,7 +43,7 @@ def test_overtaken_model_is_abandoned_only_if_it_cannot_win(
 
 
 @pytest.mark.parametrize(
-    ("outcome", "chance", "cap", "plan", "forced_plan"),
+    ("outcome", "chance", "cap", "plan", "accepted_plan"),
     [
         (Outcome.IMPROVED, 1.0, {"cap_loss": 0.49}, Plan.REVEAL, Plan.REVEAL),
         (Outcome.IMPROVED, 1.0, {"cap_loss": 0.5}, Plan.FORFEIT, Plan.REVEAL),
@@ -54,10 +54,12 @@ def test_overtaken_model_is_abandoned_only_if_it_cannot_win(
         (None, None, {"is_cap_used_up": True}, Plan.FORFEIT, Plan.REVEAL),
     ],
 )
-def test_overtaken_model_that_loses_to_the_cap_stays_private_unless_forced(outcome, chance, cap, plan, forced_plan):
+def test_overtaken_model_that_loses_to_the_cap_stays_private_unless_that_is_accepted(
+    outcome, chance, cap, plan, accepted_plan
+):
     facts = {"can_forfeit": True, "owner_pays_misses": False, **cap}
     assert choose_plan(outcome, chance, **facts) is plan
-    assert choose_plan(outcome, chance, **facts, is_forced=True) is forced_plan
+    assert choose_plan(outcome, chance, **facts, accepts_cap=True) is accepted_plan
 
 
 @pytest.mark.parametrize(

@@ -8,8 +8,10 @@ from typing import Any, cast
 
 import click
 
+from zarathustra.cli.accepting import accept_options
 from zarathustra.cli.context import FILE, FILE_OR_FOLDER, F, Steps
 from zarathustra.cli.contributor.notices import print_notice
+from zarathustra.core.findings import Accepted
 from zarathustra.core.types import ProjectId
 from zarathustra.sdk.network.client import Reader
 from zarathustra.sdk.submissions.converting import CheckedModel, convert_and_check
@@ -19,7 +21,7 @@ from zarathustra.sdk.submissions.retrying import Notice
 @dataclass(frozen=True)
 class ModelFile:
     path: Path
-    force: bool
+    accepted: Accepted
     fitted_on: Path | None = None
 
 
@@ -28,17 +30,10 @@ def model_argument(command: F) -> F:
 
     @click.argument("parameters", metavar="ENTRY", type=FILE_OR_FOLDER)
     @click.option("--fitted-on", type=FILE, help="The table that you passed to `fit`, to check it for edited columns.")
-    @click.option(
-        "--force",
-        is_flag=True,
-        help="Go on even if the training rows show that the entry is no better than a constant, or was misread, "
-        "if predictions are hard labels or far off, or if you may lose the bond or half of your reward, also through "
-        "a competition's weak rules. It skips the dry run before the bond is paid, unless a "
-        "Python evaluator needs one for the price.",
-    )
+    @accept_options
     @wraps(command)
-    def with_model(*args: Any, parameters: Path, fitted_on: Path | None, force: bool, **options: Any) -> Any:
-        return command(*args, parameters=ModelFile(parameters, force, fitted_on), **options)
+    def with_model(*args: Any, parameters: Path, fitted_on: Path | None, accepted: Accepted, **options: Any) -> Any:
+        return command(*args, parameters=ModelFile(parameters, accepted, fitted_on), **options)
 
     return cast(F, with_model)
 
@@ -48,26 +43,18 @@ min_reward_option = click.option(
     metavar="AMOUNT",
     help="Your entry's price in a continuous project, such as '0.2 ETH'. A smaller reward is a miss, which keeps the "
     "entry secret. By default, half of the dry run's reward. It is required if the project has a Python evaluator, and "
-    "a dry run is impossible or earns very little.",
+    "a dry run is impossible or earns very little. At a terminal, you are then asked for it.",
 )
 
 
 async def prepare_model(reader: Reader, project_id: int, file: ModelFile, steps: Steps) -> CheckedModel:
-    """Convert a model and print its scores. Raises Invalid if it fails the label check, unless --force was given."""
+    """Convert a model and print its scores. The caller decides on its findings."""
     with warnings.catch_warnings(record=True) as caught:
-        model = await convert_and_check(
-            reader, ProjectId(project_id), file.path, fitted_on=file.fitted_on, force=file.force
-        )
+        model = await convert_and_check(reader, ProjectId(project_id), file.path, fitted_on=file.fitted_on)
     for one in caught:
         print_notice(steps, Notice("warning", str(one.message), is_warning=True))
     if (check := model.check) is None:
         return model
-    if check.suspicion:
-        print_notice(steps, Notice("warning", check.suspicion, is_warning=True))
-    if not file.force:
-        check.require()
     scores = {"model": check.score, "baseline": check.baseline_score, "constant": check.constant_score}
     print_notice(steps, Notice("score", check.describe(), facts={"training_scores": scores}))
-    if check.problem:
-        print_notice(steps, Notice("warning", check.problem, is_warning=True))
     return model

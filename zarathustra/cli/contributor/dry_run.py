@@ -10,8 +10,10 @@ from zarathustra.cli.context import ID, NEW_FILE, Steps, echo_command_result, js
 from zarathustra.cli.contributor.checking import ModelFile, model_argument, prepare_model
 from zarathustra.cli.contributor.notices import print_engine_warning
 from zarathustra.cli.json_fields import add_amounts, describe_metric, to_proven_gain
+from zarathustra.cli.output import echo_warning
 from zarathustra.cli.running import read
 from zarathustra.cli.trust import trust_owner_option
+from zarathustra.core.findings import decide_and_warn
 from zarathustra.core.formatting.amounts import ETH, Token
 from zarathustra.core.outcomes import SCORED, Outcome
 from zarathustra.core.types import ProjectId, Wei
@@ -55,6 +57,7 @@ def dry_run(
     steps = Steps(as_json=True)  # it only collects the scores, which become one of the rows below
     with reporting_progress("downloading the project and scoring the file"), redirect_stdout(sys.stderr):
         model = read(network, lambda reader: prepare_model(reader, project_id, parameters, steps))
+        decide_and_warn(model.findings, parameters.accepted, echo_warning)
         content = model.content
         trial = read(
             network, lambda reader: try_and_place(reader, ProjectId(project_id), content, trust_owner=trust_owner)

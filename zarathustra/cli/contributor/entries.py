@@ -1,6 +1,7 @@
 """`zarathustra submission sign-entry` and `pay-entry`: enter a model whose bond another account pays."""
 
 import shlex
+import sys
 from pathlib import Path
 
 import click
@@ -19,13 +20,14 @@ from zarathustra.cli.context import (
     signing_options,
 )
 from zarathustra.cli.contributor.checking import ModelFile, min_reward_option, model_argument, prepare_model
+from zarathustra.cli.contributor.price_prompt import ask_for_missing_price
 from zarathustra.cli.running import act, read
 from zarathustra.cli.tickets import tickets_option
 from zarathustra.core.types import Address, ProjectId
 from zarathustra.files.user_files import reserve_file
 from zarathustra.sdk.network.config import Network
 from zarathustra.sdk.submissions.sponsored import load_entry, pack_entry, pay_entry, prepare_entry, sign_entry
-from zarathustra.sdk.submissions.tickets import TicketFolder
+from zarathustra.sdk.submissions.tickets import Ticket, TicketFolder
 
 
 @click.command("sign-entry")
@@ -52,19 +54,30 @@ def consent(
     The submission and its reward stay yours, and the payer cannot read the model. You need no ETH for this. FILE has
     the sealed model and its signed offer, so the payer does the rest.
 
-    A project with a gate, or on an older market, takes a plain model, which FILE lacks. Once the bond is paid, reveal
-    it with `zarathustra submission resume`, or use `sign-reveal` to let the payer do it.
+    A project with a gate, or on an older market, takes a plain model, which needs `--accept unsealed-model`. FILE lacks
+    that model. Once the bond is paid, reveal it with `zarathustra submission resume`, or use `sign-reveal` to let the
+    payer do it.
     """
-    content = read(network, lambda reader: prepare_model(reader, project_id, parameters, Steps(as_json=False))).content
+    model = read(network, lambda reader: prepare_model(reader, project_id, parameters, Steps(as_json=False)))
     key = account.unlock()
-    with reserve_file(file) as write:
-        ticket = act(
+
+    def prepare(price: str | None) -> Ticket:
+        return act(
             network,
             key,
             lambda client: prepare_entry(
-                client, tickets, ProjectId(project_id), content, force=parameters.force, min_reward=min_reward
+                client,
+                tickets,
+                ProjectId(project_id),
+                model.content,
+                accepted=parameters.accepted,
+                findings=model.findings,
+                min_reward=price,
             ),
         )
+
+    with reserve_file(file) as write:
+        ticket = ask_for_missing_price(network, ProjectId(project_id), prepare, min_reward, may_ask=sys.stdin.isatty())
         write(pack_entry(sign_entry(key, ticket, payer, tickets)))
     echo_rows({"signed": file, "payer runs": f"zarathustra submission pay-entry {shlex.quote(str(file))}"})
 

@@ -123,7 +123,8 @@ def quote(network: Network, account: Account | None, project_id: int, as_json: b
 
 
 async def _echo_competition_quote(reader: Reader, project_id: ProjectId, *, as_json: bool) -> None:
-    terms, weak_rules = await fetch_prize_terms(reader, project_id), await fetch_weak_rules(reader, project_id)
+    terms = await fetch_prize_terms(reader, project_id)
+    weak_rules = [str(finding) for finding in await fetch_weak_rules(reader, project_id)]
     project, competition = terms.project, terms.competition
     rows = {
         "competition": describe_progress(await reader.market.fetch_project(project_id), competition),

@@ -28,6 +28,7 @@ from zarathustra.cli.contributor.checking import ModelFile, min_reward_option, m
 from zarathustra.cli.contributor.competition import compete, register_model
 from zarathustra.cli.contributor.free_entry import create_entrant, entry_options, payer_option
 from zarathustra.cli.contributor.notices import INDENT, print_engine_warning, print_notice
+from zarathustra.cli.contributor.price_prompt import ask_for_missing_price
 from zarathustra.cli.contributor.resuming import Resumer, follow_submission, print_commit_progress
 from zarathustra.cli.contributor.session import Session, is_interruption
 from zarathustra.cli.errors import find_status
@@ -41,8 +42,10 @@ from zarathustra.sdk.competitions.entrant.registration import EntryOptions
 from zarathustra.sdk.network.client import Client
 from zarathustra.sdk.network.config import Network
 from zarathustra.sdk.projects.scoring import is_in_competition
+from zarathustra.sdk.submissions.converting import CheckedModel
 from zarathustra.sdk.submissions.flow import enter
 from zarathustra.sdk.submissions.pricing import require_no_price
+from zarathustra.sdk.submissions.retrying import skip_repeats
 from zarathustra.sdk.submissions.tickets import TicketFolder
 
 
@@ -115,32 +118,37 @@ def submit(
     Once the bond is paid, the command retries through outages until the offer's deadline. If the queue is full, --wait
     also waits for a free slot.
 
-    A project with a gate, or on an older market, takes a plain entry instead. The command then waits for the
-    submission's turn, and forfeits an entry that cannot beat a new champion for one fee.
+    A project with a gate, or on an older market, takes a plain entry instead, which anybody can read, so it needs
+    `--accept unsealed-model`. The command then waits for the submission's turn, and forfeits an entry that cannot beat
+    a new champion for one fee.
 
     If the command is interrupted, run `submission resume`, which never pays twice. Repeating `submit` with the same key
     and file also continues a pending submission, on any machine. But once that is final, `submit` reports its verdict,
     and can pay a new bond.
     """
     steps, wait, max_extensions = Steps(as_json=as_json), options["wait"], options["max_extensions"]
-    entry = replace(entry, force=parameters.force)
+    entry = replace(entry, accepted=parameters.accepted)
     with _add_nothing_paid_note(steps):
         if note and read(network, lambda reader: is_in_competition(reader, ProjectId(project_id))):
             entry = replace(entry, note=note)
         account = account or create_entrant(network, ProjectId(project_id), entry, steps)
         session = Session(network, account.unlock(), tickets, as_json)
         notify, is_explicit = partial(print_notice, steps), bool(entry.join_code) or is_account_explicit()
+        model: CheckedModel | None = None  # kept for a second attempt, after the user has been asked for a price
+        notify_once = skip_repeats(notify)
 
-        async def convert_and_submit(client: Client) -> None:
-            confirm_student(client, tickets, ProjectId(project_id), notify, is_explicit=is_explicit)
-            await print_engine_warning(client.reader, ProjectId(project_id))
-            model = await prepare_model(client.reader, project_id, parameters, steps)
-            content, usage = model.content, model.usage
-            if usage is not None:
-                steps.add("size", wrap(usage.describe(), indent=INDENT), usage=asdict(usage))
+        async def convert_and_submit(client: Client, min_reward: str | None) -> None:
+            nonlocal model
+            if model is None:
+                confirm_student(client, tickets, ProjectId(project_id), notify, is_explicit=is_explicit)
+                await print_engine_warning(client.reader, ProjectId(project_id))
+                model = await prepare_model(client.reader, project_id, parameters, steps)
+                if model.usage is not None:
+                    steps.add("size", wrap(model.usage.describe(), indent=INDENT), usage=asdict(model.usage))
             if await is_in_competition(client.reader, ProjectId(project_id)):
-                require_no_price(ProjectId(project_id), options["min_reward"])
-                await register_model(client, tickets, ProjectId(project_id), content, steps, entry)
+                require_no_price(ProjectId(project_id), min_reward)
+                checked_entry = replace(entry, findings=model.findings)
+                await register_model(client, tickets, ProjectId(project_id), model.content, steps, checked_entry)
                 await compete(client, tickets, ProjectId(project_id), steps, wait, max_extensions)
                 steps.finish()
                 return
@@ -151,19 +159,26 @@ def submit(
                 client,
                 tickets,
                 ProjectId(project_id),
-                content,
+                model.content,
                 tell,
-                notify=notify,
-                force=parameters.force,
+                notify=notify_once,
+                accepted=parameters.accepted,
+                findings=model.findings,
                 queue_seconds=wait or 0,
                 note=note,
-                min_reward=options["min_reward"],
+                min_reward=min_reward,
             )
             is_final = await follow_submission(client, tickets, entered, steps, wait, max_extensions)
             steps.finish()
             entered.end(tickets, is_final=is_final)
 
-        session.run(convert_and_submit)
+        ask_for_missing_price(
+            network,
+            ProjectId(project_id),
+            lambda price: session.run(partial(convert_and_submit, min_reward=price)),
+            options["min_reward"],
+            may_ask=sys.stdin.isatty() and not as_json,
+        )
 
 
 @click.command()

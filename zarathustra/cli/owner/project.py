@@ -117,7 +117,7 @@ def show(network: Network, project_id: int, as_json: bool) -> None:
         if measure is UNKNOWN_MEASURE:
             warnings.append("The project's files are unavailable, so its metric is unknown, and scores have no unit.")
         if listing.competition and listing.competition.phase is Phase.REGISTRATION:
-            warnings += await fetch_weak_rules(reader, project)
+            warnings += map(str, await fetch_weak_rules(reader, project))
         if not listing.competition and measure is not UNKNOWN_MEASURE:
             warnings += await fetch_owner_warnings(reader, project) + await fetch_contributor_warnings(reader, project)
         return listing, measure, claims, await describe_luck(reader, project, measure), warnings

@@ -67,7 +67,7 @@ def _describe_capped_plan(plan: Plan, cap_loss: float, *, fee: str) -> str:
     """Return the message for a model that beats the new champion, but loses much of its reward to the cap."""
     loss = f"the cap would now take about {cap_loss:.0%} of your reward"
     if plan is Plan.REVEAL:
-        return f"{loss}; your model is revealed, because you forced the submission"
+        return f"{loss}; your model is revealed, because you accepted that"
     return _describe_giving_up(plan, loss, fee=fee)
 
 

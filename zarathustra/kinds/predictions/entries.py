@@ -18,6 +18,7 @@ import pyarrow as pa
 import pyarrow.compute as pc
 
 from zarathustra.core.errors import Invalid
+from zarathustra.core.findings import Finding, Rule
 from zarathustra.core.formatting.sentences import join_names
 from zarathustra.core.formatting.spreadsheets import escape_cell, unescape_cell
 from zarathustra.datasets.features import Rows, format_count
@@ -109,17 +110,17 @@ def load_template(setup: PredictionFiles, metric: Metric, architecture: OpenArch
     return Template(setup, metric, ids, rows, architecture.output_specs[0].scale, typical)
 
 
-def warn(message: str) -> None:
+def warn(message: Finding | str) -> None:
     """Warn about every file. `warnings.warn` would show a message only once in each process."""
-    warnings.warn_explicit(message, UserWarning, "your predictions", 0, module=__name__)
+    warnings.warn_explicit(str(message), UserWarning, "your predictions", 0, module=__name__)
 
 
-def convert_predictions(source: Path | Any, template: Template, report: Callable[[str], None] = warn) -> bytes:
+def convert_predictions(source: Path | Any, template: Template, report: Callable[[Finding], None] = warn) -> bytes:
     """Convert predictions, given as a table or its file, to the model file that enters the competition."""
     return encode_lookup(template.setup, template.metric, read_predictions(source, template, report))
 
 
-def read_predictions(source: Path | Any, template: Template, report: Callable[[str], None] = warn) -> Array:
+def read_predictions(source: Path | Any, template: Template, report: Callable[[Finding], None] = warn) -> Array:
     """Return the predictions in the order of the row numbers, as rows × columns.
 
     A class is given by its number, and a ranking as in `rank_classes`. Raises Invalid(BAD_DATA), with the line of the
@@ -134,9 +135,9 @@ def read_predictions(source: Path | Any, template: Template, report: Callable[[s
         error.add_note(f"This competition takes a table with {describe_columns(template.setup, template.metric)}.")
         raise
     if _are_hard_labels(values, template.form):
-        report(HARD_LABELS)
+        report(Finding(Rule.HARD_LABELS, HARD_LABELS))
     if _are_far_off(values, template):
-        report(FAR_OFF)
+        report(Finding(Rule.FAR_OFF_PREDICTIONS, FAR_OFF))
     return np.asarray(values[np.argsort(positions[is_scored])])
 
 

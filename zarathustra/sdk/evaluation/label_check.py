@@ -5,7 +5,6 @@ The labels can. Such a model is no better than a constant, or much better if its
 """
 
 import sys
-import warnings
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
@@ -13,12 +12,13 @@ from typing import Final
 
 import numpy as np
 
-from zarathustra.converters.conversion import OVERRIDE
 from zarathustra.converters.graph.builder import Array
 from zarathustra.converters.outputs import MIN_PROBABILITY, compute_probabilities
 from zarathustra.converters.tabular.codes import PANDAS_MISSING
 from zarathustra.converters.tabular.columns import DECLARE_TABLE, USE_A_PIPELINE
-from zarathustra.core.errors import Invalid, escape
+from zarathustra.core.errors import Invalid
+from zarathustra.core.findings import Finding, Rule, is_stopping
+from zarathustra.core.formatting.sentences import to_sentence
 from zarathustra.core.promotion import MIN_ROUNDS
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Micro
@@ -61,8 +61,7 @@ INVERSES: Final[Mapping[str, Callable[[Array], Array]]] = {
 class LabelCheck:
     """The scores of a model, the model to beat and the best constant on the same training rows.
 
-    `problem` says why the model is probably not what its author meant, and is empty if it passes. A `suspicion`
-    is less certain, so it is only a warning.
+    `findings` say why the model is probably not what its author meant.
     """
 
     measure: Measure
@@ -70,8 +69,12 @@ class LabelCheck:
     score: Micro
     baseline_score: Micro | None
     constant_score: Micro
-    problem: str
-    suspicion: str = ""
+    findings: tuple[Finding, ...] = ()
+
+    @property
+    def problem(self) -> str:
+        """The objections as one text without its last full stop, or "" if the model passes."""
+        return " ".join(str(finding) for finding in self.findings if is_stopping(finding, ())).removesuffix(".")
 
     def describe(self) -> str:
         """Return the scores in one line, in the metric's unit."""
@@ -82,18 +85,8 @@ class LabelCheck:
         )
         return f"{self.measure.format_score(self.score)} on {self.rows:,} training rows ({', '.join(others)})"
 
-    def report(self, *, force: bool) -> None:
-        """Print the scores on standard error. Raises Invalid(BAD_SCORE) for a problem, unless `force` is set."""
-        if self.suspicion:
-            warnings.warn(self.suspicion, stacklevel=3)
-        if not force:
-            self.require()
-        sys.stderr.write(f"{self.describe()}\n" + (f"warning: {escape(self.problem)}\n" if self.problem else ""))
-
-    def require(self) -> None:
-        """Raise Invalid(BAD_SCORE) if the model has a problem."""
-        if self.problem:
-            raise Invalid(Reason.BAD_SCORE, f"{self.problem}. It has {self.describe()}. {OVERRIDE}")
+    def print_scores(self) -> None:
+        sys.stderr.write(f"{self.describe()}\n")
 
 
 @dataclass(frozen=True)
@@ -163,12 +156,15 @@ def check_labels(artefacts: Artefacts, model: bytes, *, looks_for_edits: bool = 
     with np.errstate(all="ignore"):
         readings = list(_list_readings(rows, model, outputs, preprocessing))
     misreading = _find_misreading(rows, measure, readings, score, constant if is_useless else None)
-    problems = [USELESS] if is_useless else []
+    problems = {Rule.MISREAD_MODEL: misreading} if misreading else {}
+    if is_useless and not misreading:
+        problems[Rule.NO_BETTER_THAN_CONSTANT] = USELESS
     if looks_for_edits and not misreading and (sign := _suspect_edits(rows, model, preprocessing, work)):
-        problems.append(f"{sign}. {DECLARE_TABLE}")
-    problem = misreading or ". Also, ".join(problems)
-    suspicion = HARD_LABELS if _predicts_hard_labels(rows, outputs) else ""
-    return LabelCheck(measure, len(outputs), score, baseline, constant, problem, suspicion)
+        problems[Rule.SUSPECTED_EDIT] = f"{sign}. {DECLARE_TABLE}"
+    if _predicts_hard_labels(rows, outputs):
+        problems[Rule.CERTAIN_MODEL] = HARD_LABELS
+    findings = tuple(Finding(rule, to_sentence(text), reason=Reason.BAD_SCORE) for rule, text in problems.items())
+    return LabelCheck(measure, len(outputs), score, baseline, constant, findings)
 
 
 def _predicts_hard_labels(rows: LabelledRows, outputs: Array) -> bool:

@@ -1,4 +1,4 @@
-"""Checks a model against the champion before its bond is paid, and stops for any risk that `find_risk` names.
+"""Checks a model against the champion before its bond is paid, and finds the risks that `list_risks` names.
 
 A sealed project takes at most one fee. Others limit the loss to that only if the champion changes after the commit.
 """
@@ -8,16 +8,15 @@ from dataclasses import dataclass, field, replace
 from typing import Final
 
 from zarathustra.chain.market import BASELINE_INDEX
-from zarathustra.core.bond_risk import LOSES_BOND, NoScore, Risk, Situation, find_risk
+from zarathustra.core.bond_risk import LOSES_BOND, NoScore, Situation, list_risks
 from zarathustra.core.digests import cid_hash
 from zarathustra.core.errors import Invalid, Retry, ZarathustraError
+from zarathustra.core.findings import Finding, Rule
 from zarathustra.core.formatting.turns import RESTORE_TICKET
 from zarathustra.core.outcomes import SCORED, Outcome
 from zarathustra.core.project import Project
 from zarathustra.core.reasons import Reason
-from zarathustra.core.sealing import compute_exposed_size, count_leaked_bytes
 from zarathustra.core.types import ProjectId, SubmissionIndex, Wei
-from zarathustra.formats.tensor_file import count_data_bytes
 from zarathustra.sdk.evaluation.dry_runs import OTHER_FROZEN_WEIGHTS, Trial, check_cap_loss, predict_reward, try_model
 from zarathustra.sdk.network.client import Reader
 from zarathustra.sdk.projects.cap_warnings import fetch_contributor_warnings
@@ -28,8 +27,6 @@ from zarathustra.sdk.submissions.attempts import Attempts
 from zarathustra.sdk.submissions.retrying import Notice, Notify, build_warning
 from zarathustra.sdk.submissions.tickets import Ticket, TicketFolder
 
-STOP_REASONS: Final = (Reason.NEW_CHAMPION, Reason.BOND_AT_RISK)
-OVERRIDE: Final = "To submit anyway, pass --force (force=True in Python)"
 PREDICTIONS: Final = {
     Outcome.IMPROVED: "your model beats the current champion",
     Outcome.NOT_IMPROVED: "your model will probably miss, which costs at most the fee",
@@ -69,46 +66,44 @@ def _is_verdict_on_model(outcome: Outcome) -> bool:
 
 @dataclass
 class ChampionCheck:
-    """The last check before a commit. With `force`, it only reports and warns, and scores nothing.
+    """The comparison with the champion that precedes a commit.
 
     Attributes:
         reward: The reward of the dry run that the check has made or found, if that gave scores.
         failure: Why the check's own dry run gave no reward.
         earlier_reward: The most that the model is known to have earned in a dry run against a former champion.
+        rival: The submission of another account that has become the champion since the contributor started.
     """
 
     reader: Reader
     tickets: TicketFolder
     notify: Notify
     score: TryModel = try_model
-    force: bool = False
     reward: Wei | None = field(default=None, init=False)
     failure: str = field(default="", init=False)
     earlier_reward: Wei = field(default=Wei(0), init=False)
+    rival: SubmissionIndex | None = field(default=None, init=False)
     _champions: set[str] = field(default_factory=set, init=False)  # met by this command, which may wait for a slot
     _has_python_evaluator: bool | None = field(default=None, init=False)
 
-    async def run(self, model: bytes, attempts: Attempts) -> None:
-        """Raise Invalid(NEW_CHAMPION) or, before the first win, Invalid(BOND_AT_RISK) if the bond must not be paid."""
-        project_id, checked = attempts.ticket.project_id, None
-        self._check_lost_tickets(attempts)
+    async def run(self, model: bytes, attempts: Attempts) -> list[Finding]:
+        """Make a dry run unless one is recorded, and return the reasons not to pay the bond."""
+        project_id, checked, risks = attempts.ticket.project_id, None, []
         self._report_verdicts(attempts)
-        if attempts.ticket.seal is not None:
-            await self._check_leak(project_id, model)
         # Scoring takes time, in which yet another model can win.
         while (record := await fetch_champion_record(self.reader, project_id)) != checked:
             self._champions.add(record.champion)
             for warning in await fetch_contributor_warnings(self.reader, project_id):
                 self.notify(build_warning(warning))
-            await self._check_against(record, model, attempts)
+            risks = await self._check_against(record, model, attempts)
             checked = record
+        return [*self._find_lost_tickets(attempts), *risks]
 
-    async def find_reward(self, ticket: Ticket, model: bytes, *, may_score: bool) -> None:
-        """Set `reward` or `failure` from a dry run against the champion. This makes one only if needed."""
-        if self.reward is None and not self.failure:
-            self._read_rewards(await fetch_champion_record(self.reader, ticket.project_id), ticket)
-            if self.reward is None and may_score:
-                await self._make_dry_run(ticket.project_id, model)
+    async def find_reward(self, ticket: Ticket, model: bytes) -> None:
+        """Set only `reward` or `failure`, from a recorded dry run against the champion or else from a new one."""
+        self._read_rewards(await fetch_champion_record(self.reader, ticket.project_id), ticket)
+        if self.reward is None:
+            await self._make_dry_run(ticket.project_id, model)
 
     async def fetch_has_python_evaluator(self, project_id: ProjectId) -> bool:
         """Return whether the owner's code scores the project. Its evaluator is downloaded once, and only if needed."""
@@ -120,32 +115,17 @@ class ChampionCheck:
         self.reward, self.failure = record.find_reward(ticket.model_cid), ""
         self.earlier_reward = max(self.earlier_reward, record.find_outdated_reward(ticket.model_cid) or Wei(0))
 
-    def _check_lost_tickets(self, attempts: Attempts) -> None:
-        for index, commitment in attempts.unrecognized.items():
-            if not self.tickets.has_ticket(attempts.ticket.chain_id, attempts.ticket.project_id, commitment):
-                why = f"your submission {index} is not revealed, and this file does not restore its missing ticket"
-                self.stop(Reason.BOND_AT_RISK, f"{why}. {RESTORE_TICKET} This file would pay a bond of its own")
-
-    async def _check_leak(self, project_id: ProjectId, model: bytes) -> None:
-        max_attempts = (await self.reader.market.fetch_stored_project(project_id)).max_attempts
-        size = count_data_bytes(model)
-        if size <= compute_exposed_size(max_attempts) and await self.fetch_has_python_evaluator(project_id):
-            leaked = count_leaked_bytes(max_attempts)
-            why = (
-                f"this project allows {max_attempts} attempts for each verdict, so its evaluator could leak about "
-                f"{leaked:,} bytes through the scores without paying, and your weights have {size:,}. Read "
-                "`evaluator.py` first"
+    def _find_lost_tickets(self, attempts: Attempts) -> list[Finding]:
+        return [
+            Finding(
+                Rule.LOST_TICKET,
+                f"Your submission {index} is not revealed, and this file does not restore its missing ticket, so it "
+                "would pay a bond of its own.",
+                RESTORE_TICKET,
             )
-            self.stop(Reason.BOND_AT_RISK, why)
-
-    def stop(self, reason: Reason, why: str, override: str = OVERRIDE) -> None:
-        """Raise Invalid, or only warn if the submission is forced."""
-        if not self.force:
-            raise Invalid(reason, f"{why}. {override}").with_own_remedy()
-        self._warn(why)
-
-    def _warn(self, why: str) -> None:
-        self.notify(build_warning(f"{why[0].upper()}{why[1:]}."))
+            for index, commitment in attempts.unrecognized.items()
+            if not self.tickets.has_ticket(attempts.ticket.chain_id, attempts.ticket.project_id, commitment)
+        ]
 
     def _report_verdicts(self, attempts: Attempts) -> None:
         if not attempts.finished:
@@ -155,29 +135,32 @@ class ChampionCheck:
         text = f"this model was {listed}. Submitting it again takes a new bond"
         self.notify(Notice("earlier verdict", text, {"earlier_verdicts": verdicts}))
 
-    async def _check_against(self, record: ChampionRecord, model: bytes, attempts: Attempts) -> None:
+    async def _check_against(self, record: ChampionRecord, model: bytes, attempts: Attempts) -> list[Finding]:
         project_id = attempts.ticket.project_id
         self._read_rewards(record, attempts.ticket)
         situation = await self._fetch_situation(record, attempts)
-        if situation.has_new_champion and not situation.is_copy:
-            self.notify(await self._describe_new_champion(situation.champion, attempts.ticket))
-        if situation.dry_run is NoScore.NOT_STARTED and not self.force and find_risk(situation) is None:
-            situation = await self._add_dry_run(situation, project_id, model)
-        if risk := find_risk(situation):
-            reason = Reason.NEW_CHAMPION if situation.has_winner else Reason.BOND_AT_RISK
-            override = "To accept that, submit again" if risk is Risk.CAPPED else OVERRIDE
-            self.stop(reason, _describe_risk(risk, situation, project_id, self.failure), override)
-        elif situation.dry_run is NoScore.IMPOSSIBLE:
-            self._warn(_describe_risk(Risk.UNTRIED, situation, project_id, self.failure))
-        elif isinstance(situation.dry_run, Outcome):
+        if situation.is_copy:
+            self.reward = Wei(0)
+        else:
+            if situation.has_new_champion:
+                await self._report_new_champion(situation.champion, attempts.ticket)
+            if situation.dry_run is NoScore.NOT_STARTED:
+                situation = await self._add_dry_run(situation, project_id, model)
+        risks = list_risks(situation)
+        if not risks and isinstance(situation.dry_run, Outcome):
             self.notify(Notice("dry run", PREDICTIONS[situation.dry_run]))
+        reason = Reason.NEW_CHAMPION if situation.has_winner else Reason.BOND_AT_RISK
+        return [Finding(rule, *_describe_risk(rule, situation, project_id, self.failure), reason) for rule in risks]
 
-    async def _describe_new_champion(self, index: SubmissionIndex, ticket: Ticket) -> Notice:
+    async def _report_new_champion(self, index: SubmissionIndex, ticket: Ticket) -> None:
         champion = await self.reader.market.fetch_submission(ticket.project_id, index)
         facts = {"new_champion": index}
         if champion.contributor == ticket.contributor:
-            return Notice("to beat", f"your own submission {index}, which is the champion", facts)
-        return Notice("new champion", f"submission {index} has become the champion since you started", facts)
+            self.rival = None
+            self.notify(Notice("to beat", f"your own submission {index}, which is the champion", facts))
+        else:
+            self.rival = index
+            self.notify(Notice("new champion", f"submission {index} has become the champion since you started", facts))
 
     async def _fetch_situation(self, record: ChampionRecord, attempts: Attempts) -> Situation:
         project_id, cid = attempts.ticket.project_id, attempts.ticket.model_cid
@@ -198,12 +181,12 @@ class ChampionCheck:
         project_id, cid, champion = attempts.ticket.project_id, attempts.ticket.model_cid, project.champion_index
         if champion == BASELINE_INDEX:
             return cid == project.params.parameters_cid
-        if await self.reader.market.fetch_offer(project_id, champion) is None:
+        if (offer := await self.reader.market.fetch_offer(project_id, champion)) is None:
             return cid_hash(cid).hex() == record.champion
         if champion in attempts.finished:
             return True
-        # A mere warning is not worth a download, which may have to wait for the champion's key.
-        return not self.force and cid == await fetch_model_cid(self.reader, project_id, champion)
+        # Nobody else can have a copy of a model whose key is not public yet.
+        return offer.key is not None and cid == await fetch_model_cid(self.reader, project_id, champion)
 
     async def _make_dry_run(self, project_id: ProjectId, model: bytes) -> Trial | NoScore:
         """Make a dry run, and keep its reward, or else the reason why it has none."""
@@ -233,28 +216,33 @@ class ChampionCheck:
         return replace(situation, dry_run=trial.outcome, cap_loss=trial.cap_loss)
 
 
-def _describe_risk(risk: Risk, situation: Situation, project_id: ProjectId, failure: str) -> str:
+def _describe_risk(rule: Rule, situation: Situation, project_id: ProjectId, failure: str) -> tuple[str, str]:
+    """Return the message and the remedy for one of the rules that `list_risks` returns."""
     champion = "the new champion" if situation.has_new_champion else "the champion"
     loss = "cost you the fee" if situation.is_sealed else "lose its bond"
     dry_run = f"`zarathustra submission dry-run {project_id} FILE` (`project.dry_run(…)` in Python)"
-    match risk:
-        case Risk.ALREADY_WON:
+    pull = f"Get the champion with `zarathustra project pull {project_id} FOLDER` (`project.pull_to(…)` in Python)"
+    match rule:
+        case Rule.ALREADY_CHAMPION if situation.champion in situation.verdicts:
             show = f"zarathustra submission show {project_id} {situation.champion}"
-            return f"this model has won, and is already the champion: `{show}` shows your reward"
-        case Risk.COPY_OF_CHAMPION:
-            return "this model is already the champion, so it cannot win, and would cost you the fee. Train it further"
-        case Risk.FAILED_BEFORE:
+            return "This model has won, and is already the champion.", f"`{show}` shows your reward."
+        case Rule.ALREADY_CHAMPION:
+            why = "This model is already the champion, so it cannot win, and would cost you the fee."
+            return why, "Train it further."
+        case Rule.FAILED_BEFORE:
             verdict = "WORSE than the same champion" if situation.was_worse else "INVALID"
-            return f"this model was {verdict} when operators scored it, and would {loss}"
-        case Risk.FAILS_DRY_RUN:
-            why = f"your model is {situation.dry_run.name} in a dry run against {champion}, and would {loss}"
-            if situation.dry_run is Outcome.INVALID:
-                return f"{why}. {dry_run} shows the reason"
-            pull = f"`zarathustra project pull {project_id} FOLDER` (`project.pull_to(…)` in Python)"
-            return f"{why}. Get the champion with {pull}, and train on"
-        case Risk.UNTRIED:
+            return f"This model was {verdict} when operators scored it, and would {loss}.", ""
+        case Rule.FAILS_DRY_RUN:
+            why = f"Your model is {situation.dry_run.name} in a dry run against {champion}, and would {loss}."
+            return (
+                why,
+                f"{dry_run} shows the reason." if situation.dry_run is Outcome.INVALID else f"{pull}, and train on.",
+            )
+        case Rule.CAPPED_REWARD:
+            return "Another model has won meanwhile, and the cap would now take half of your reward or more.", ""
+        case _:
             cause = f" ({failure})" if failure else ""
-            advice = f"{dry_run} shows for free whether it would {loss}"
-            return f"your model was not tried against {champion}{cause}. {advice}"
-        case Risk.CAPPED:
-            return "another model has won meanwhile, and the cap would now take half of your reward or more"
+            return (
+                f"Your model was not tried against {champion}{cause}.",
+                f"{dry_run} shows for free whether it would {loss}.",
+            )

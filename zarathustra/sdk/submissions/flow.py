@@ -7,7 +7,7 @@ Projects with a gate, and those of older markets, take a plain model instead, wh
 The ticket is on disk before anything is paid, and progress is read from the chain, so nothing is paid twice.
 """
 
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
@@ -17,19 +17,19 @@ from zarathustra.chain.nodes.answers import Refused
 from zarathustra.chain.sending.pool import AccountView
 from zarathustra.chain.sending.wallet import WalletSender
 from zarathustra.core.errors import Invalid, Retry, ZarathustraError
-from zarathustra.core.formatting.turns import PYTHON_WARNING
+from zarathustra.core.findings import Accepted, Finding, Refusal
 from zarathustra.core.outcomes import Outcome
 from zarathustra.core.project import Submission, SubmissionStatus
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import BlockNumber, ProjectId, SubmissionIndex
 from zarathustra.sdk.evaluation.dry_runs import try_model
 from zarathustra.sdk.network.client import Client, Reader
-from zarathustra.sdk.projects.download import fetch_spec
 from zarathustra.sdk.submissions.attempts import Attempts, fetch_attempts
-from zarathustra.sdk.submissions.champion_check import STOP_REASONS, ChampionCheck, TryModel
+from zarathustra.sdk.submissions.champion_check import ChampionCheck, TryModel
 from zarathustra.sdk.submissions.contributor import (
     check_parameters,
     commit,
+    create_ticket,
     find_submission,
     read_saved_model,
     save_or_reuse_ticket,
@@ -37,10 +37,11 @@ from zarathustra.sdk.submissions.contributor import (
 from zarathustra.sdk.submissions.extending import Extender
 from zarathustra.sdk.submissions.full_queue import join_queue
 from zarathustra.sdk.submissions.notes import save_note, send_saved_note
-from zarathustra.sdk.submissions.pricing import MinReward, PriceNeededError, Pricing, fetch_pricing
+from zarathustra.sdk.submissions.pricing import MinReward, fetch_pricing
 from zarathustra.sdk.submissions.progress import log_result
-from zarathustra.sdk.submissions.retrying import Notice, Notify, log_notice, retry, skip_repeats
+from zarathustra.sdk.submissions.retrying import Notify, log_notice, retry, skip_repeats
 from zarathustra.sdk.submissions.revealing import Revealer
+from zarathustra.sdk.submissions.review import Review
 from zarathustra.sdk.submissions.sealing import prepare_upload
 from zarathustra.sdk.submissions.tickets import Ticket, TicketFolder
 from zarathustra.sdk.submissions.winner_key import KeyPublisher
@@ -125,7 +126,8 @@ async def enter(  # noqa: PLR0913  (the options are keywords)
     *,
     notify: Notify = log_notice,
     score: TryModel = try_model,
-    force: bool = False,
+    accepted: Accepted = frozenset(),
+    findings: Sequence[Finding] = (),
     queue_seconds: float = 0,
     note: str = "",
     min_reward: MinReward = None,
@@ -134,27 +136,31 @@ async def enter(  # noqa: PLR0913  (the options are keywords)
 
     Until the caller calls `end` on the result, submitting the same model again continues the same submission, even from
     another process. Raises Invalid before anything is saved or paid if operators or the contracts would reject the
-    model, and as `ChampionCheck` does, which `force` overrides. If the queue is full, this waits up to `queue_seconds`
-    for a free slot, and then repeats all checks. `min_reward` overrides a sealed model's price.
+    model, and Refusal as `Review` does, which also decides on the `findings` of the model's conversion. If the queue is
+    full, this waits up to `queue_seconds` for a free slot, and then repeats all checks. `min_reward` overrides a sealed
+    model's price.
     """
-    check = ChampionCheck(client.reader, tickets, skip_repeats(notify), score, force)
+    check = ChampionCheck(client.reader, tickets, skip_repeats(notify), score)
 
     async def submit() -> Entered:
-        path, ticket = await _validate_and_save_model(client, tickets, project_id, parameters, check, min_reward)
+        review = Review(await fetch_pricing(check, project_id, min_reward), accepted, findings)
+        path, ticket = await _validate_and_save_model(client, tickets, project_id, parameters, review)
         save_note(tickets, ticket, note, check.notify)
         return await _commit_and_reveal(client, tickets, path, ticket, tell, notify=notify, score=score)
 
     return await join_queue(client.reader, project_id, submit, notify, seconds=queue_seconds)
 
 
-async def commit_model(
+async def commit_model(  # noqa: PLR0913  (the options are keywords)
     client: Client,
     tickets: TicketFolder,
     project_id: ProjectId,
     parameters: bytes,
     notify: Notify = log_notice,
     *,
-    force: bool = False,
+    score: TryModel = try_model,
+    accepted: Accepted = frozenset(),
+    findings: Sequence[Finding] = (),
     note: str = "",
     min_reward: MinReward = None,
 ) -> SubmissionIndex:
@@ -162,10 +168,11 @@ async def commit_model(
 
     Raises Invalid before anything is saved or paid, as `enter` does.
     """
-    check = ChampionCheck(client.reader, tickets, notify, force=force)
+    check = ChampionCheck(client.reader, tickets, notify, score)
 
     async def submit() -> SubmissionIndex:
-        path, ticket = await _validate_and_save_model(client, tickets, project_id, parameters, check, min_reward)
+        review = Review(await fetch_pricing(check, project_id, min_reward), accepted, findings)
+        path, ticket = await _validate_and_save_model(client, tickets, project_id, parameters, review)
         save_note(tickets, ticket, note, notify)
         return await _commit(client, tickets, path, ticket, notify)
 
@@ -196,45 +203,40 @@ async def find_ticket(
 
 
 async def _validate_and_save_model(
-    client: Client,
-    tickets: TicketFolder,
-    project_id: ProjectId,
-    parameters: bytes,
-    check: ChampionCheck,
-    min_reward: MinReward,
+    client: Client, tickets: TicketFolder, project_id: ProjectId, parameters: bytes, review: Review
 ) -> tuple[Path, Ticket]:
     """Validate a model, and save its file on disk together with all that is needed to reveal it."""
     reader = client.reader
     known = [path for path, _ticket in tickets.list_open(reader.deployment, client.address).tickets]
     model = await check_parameters(client, project_id, parameters)
-    pricing = await fetch_pricing(check, project_id, min_reward)
     if client.writer is not None:
         await reader.artefacts.probe()  # the account's own IPFS node must accept the model after the commit
     upload = await prepare_upload(client, tickets, project_id, model)
-    if upload.seal is None and (await fetch_spec(reader, project_id, "evaluator")).has_python_evaluator:
-        check.notify(Notice("warning", PYTHON_WARNING, is_warning=True))
 
     async def approve(attempts: Attempts) -> Ticket:
         if attempts.pending is None:
-            await check.run(model, attempts)
-        elif offer := await reader.market.fetch_offer(project_id, attempts.pending):
+            return await review.approve(model, attempts, attempts.ticket)
+        if offer := await reader.market.fetch_offer(project_id, attempts.pending):
             return attempts.ticket.with_price(offer.price)
-        return await pricing.add_price(attempts.ticket, model)
+        return await review.restore_price(model, attempts.ticket)
 
+    if review.is_hopeless:  # so refuse before any wait for a slot, and before a token's allowance is set
+        await approve(
+            await fetch_attempts(client, await create_ticket(client, project_id, upload.cid, seal=upload.seal))
+        )
     path, ticket = await save_or_reuse_ticket(
         client, tickets, project_id, upload.cid, upload.content, known=known, seal=upload.seal, approve=approve
     )
-    if check.force:
-        tickets.mark_forced(ticket)
     if path in known:
-        await _check_unpaid_ticket(client, tickets, path, ticket, pricing)
-    return path, await pricing.update_price(path, ticket)
+        await _check_unpaid_ticket(client, tickets, path, ticket, review)
+    tickets.add_accepted(ticket, review.accepted)
+    return path, await review.pricing.update_price(path, ticket)
 
 
 async def _check_unpaid_ticket(
-    client: Client, tickets: TicketFolder, path: Path, ticket: Ticket, pricing: Pricing
+    client: Client, tickets: TicketFolder, path: Path, ticket: Ticket, review: Review
 ) -> None:
-    """Repeat the check for a ticket that an interrupted command saved, and archive the ticket if the check stops it."""
+    """Repeat the review for a ticket that an interrupted command saved, and archive the ticket if that stops it."""
 
     async def is_unpaid() -> bool:
         return await find_submission(client.reader, ticket) is None and not await _may_be_paid(client, tickets, ticket)
@@ -243,11 +245,8 @@ async def _check_unpaid_ticket(
     if model is None or not await is_unpaid():
         return
     try:
-        await pricing.check.run(read_saved_model(ticket, model), await fetch_attempts(client, ticket))
-        await pricing.reprice(ticket)
-    except Invalid as error:
-        if error.reason not in STOP_REASONS and not isinstance(error, PriceNeededError):
-            raise
+        await review.approve(read_saved_model(ticket, model), await fetch_attempts(client, ticket), ticket)
+    except Refusal:
         # Another process may have paid during the check, and its transaction may be mined between two of these reads.
         if await is_unpaid() and await find_submission(client.reader, ticket) is None:
             tickets.finish(path)
@@ -266,8 +265,8 @@ async def resume_submission(
 ) -> Entered:
     """Resume a submission that is saved on disk, and return once it is revealed, forfeited or final.
 
-    The commitment and the bond are sent first if they are not on chain yet, unless `ChampionCheck` stops that or
-    the model needs a stated price. Outages are retried.
+    The commitment and the bond are sent first if they are not on chain yet, unless `Review` stops that for a finding
+    that the ticket has not accepted. Outages are retried.
 
     The callback `tell` gets the submission's state before and after the commit, and `notify` gets all other progress
     messages. If another model becomes the project's best meanwhile, `score` is called to test whether this model can
@@ -276,9 +275,9 @@ async def resume_submission(
     Errors have the details `ticket`, `index` and `reveal_until`. If the model's file is missing and could not be
     uploaded, this raises Invalid(BAD_TICKET) before paying.
     """
-    check = ChampionCheck(client.reader, tickets, notify, score, force=tickets.is_forced(ticket))
+    check = ChampionCheck(client.reader, tickets, notify, score)
     pricing = await retry(lambda: fetch_pricing(check, ticket.project_id), notify)
-    await retry(lambda: _check_unpaid_ticket(client, tickets, path, ticket, pricing), notify)
+    await retry(lambda: _check_unpaid_ticket(client, tickets, path, ticket, Review(pricing)), notify)
     priced = await retry(lambda: pricing.update_price(path, ticket), notify)
     return await _commit_and_reveal(client, tickets, path, priced, tell, notify=notify, score=score)
 

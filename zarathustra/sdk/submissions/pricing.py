@@ -11,6 +11,7 @@ from typing import Final
 
 from zarathustra.chain.stored import StoredProject
 from zarathustra.core.errors import Invalid
+from zarathustra.core.findings import Finding, Rule
 from zarathustra.core.formatting.amounts import Token, split_amount
 from zarathustra.core.project import RewardRule
 from zarathustra.core.reasons import Reason
@@ -22,18 +23,17 @@ from zarathustra.sdk.submissions.retrying import Notice, build_warning
 from zarathustra.sdk.submissions.tickets import MAX_PRICE, Ticket
 
 OPTION: Final = "`min_reward` (--min-reward)"
+STATE_PRICE: Final = (
+    f"To submit it as it is, pass {OPTION}, the lowest reward for which it may become public, such as '0.2 ETH'."
+)
 FLOOR_PERCENT: Final = 1  # of the maximum reward, for an owner who has chosen a tiny bond
 
 MinReward = str | int | None
 
 
-class PriceNeededError(Invalid):
-    """No default price is safe, so the contributor must state one."""
-
-
 @dataclass(frozen=True)
 class Pricing:
-    """The pricing rules for one command. `stated` is the contributor's own price, if the project has a use for it."""
+    """The pricing rules for one command. `stated` is the contributor's own price, if a win's reward can vary."""
 
     check: ChampionCheck
     project_id: ProjectId
@@ -41,31 +41,35 @@ class Pricing:
     token: Token
     stated: Wei | None = None
 
-    async def add_price(self, ticket: Ticket, model: bytes) -> Ticket:
-        """Return a new ticket with its offer, after a dry run if the price needs one. Raises PriceNeededError."""
-        if ticket.seal is None or self.stated is not None:
-            return await self.reprice(ticket)
-        if not self._is_fixed:
-            # A built-in evaluator cannot cheat, so a forced submission need not wait for a dry run.
-            may_score = not self.check.force or await self._can_owner_underpay()
-            await self.check.find_reward(ticket, model, may_score=may_score)
-        return ticket.with_price(await self._choose_default())
+    async def list_findings(self, ticket: Ticket) -> list[Finding]:
+        """Return what is wrong with the stated price, or why one is needed. Call this after `check.run`."""
+        if self.stated is not None:
+            return self._check_stated_price(self.stated, is_sealed=ticket.seal is not None)
+        if ticket.seal is None or ticket.seal.is_price_stated or not await self._can_owner_underpay():
+            return []
+        if ticket.offer is not None and self.check.reward is None:  # it keeps the price of its earlier dry run
+            return []
+        cause = self._explain_missing_default()
+        return [Finding(Rule.PRICE_NEEDED, f"{cause}. So your model needs a price.", STATE_PRICE)] if cause else []
 
     async def reprice(self, ticket: Ticket) -> Ticket:
-        """Return a ticket with the stated price, or with that of the check's dry run in place of an earlier default.
+        """Return a ticket with the stated price, or else with the default that the check's dry run gives.
 
-        Raises PriceNeededError.
+        A ticket keeps its price if that was stated, or if no dry run gives a safe default.
         """
         if ticket.seal is None:
             return ticket
         if self.stated is not None:
             return replace(ticket, seal=replace(ticket.seal, is_price_stated=True)).with_price(self.stated)
-        if ticket.seal.is_price_stated or self.check.reward is None:
+        if ticket.offer is not None and (ticket.seal.is_price_stated or self.check.reward is None):
             return ticket
-        return ticket.with_price(await self._choose_default())
+        half = _halve(self.check.reward or 0)
+        if not await self._can_owner_underpay():
+            return ticket.with_price(half)
+        return ticket if self._explain_missing_default() else ticket.with_price(max(half, self._floor))
 
     async def update_price(self, path: Path, ticket: Ticket) -> Ticket:
-        """Reprice a saved ticket and report its price, unless its offer is out. Raises PriceNeededError."""
+        """Reprice a saved ticket and report its price, unless its offer is out."""
         if ticket.offer is None:
             return ticket
         if not await is_unfinished(self.check.reader, ticket):
@@ -79,7 +83,8 @@ class Pricing:
         return priced
 
     @property
-    def _is_fixed(self) -> bool:
+    def is_fixed(self) -> bool:
+        """Whether every win earns the same, so that a price has no effect."""
         return self.project.reward_rule is RewardRule.FIXED
 
     @property
@@ -88,30 +93,41 @@ class Pricing:
         return Wei(max(self.project.bond, self.project.max_reward * FLOOR_PERCENT // 100))
 
     async def _can_owner_underpay(self) -> bool:
-        return not self._is_fixed and await self.check.fetch_has_python_evaluator(self.project_id)
+        return not self.is_fixed and await self.check.fetch_has_python_evaluator(self.project_id)
 
-    async def _choose_default(self) -> Wei:
-        reward, earlier_reward, show = self.check.reward, self.check.earlier_reward, self.token.format
-        if not await self._can_owner_underpay():
-            return _halve(reward or 0)
-        if reward is None:
-            cause = f"no dry run gives one ({self.check.failure})"
-        elif reward < self._floor:
-            cause = f"its dry run earns {show(reward)}, and the lowest default price is {show(self._floor)}"
-        elif reward < _halve(earlier_reward):
-            # An evaluator could score fairly while the contributor looks, and shrink the gain after its owner's win.
-            cause = f"it earns {show(reward)} against the new champion, but earned {show(earlier_reward)} before"
-        else:
-            return max(_halve(reward), self._floor)
-        why = (
-            f"your model needs a price, because {cause}. Pass {OPTION}, the lowest reward that you accept, such as "
-            "'0.2 ETH'. Otherwise the owner's code could buy the model for almost nothing"
+    def _check_stated_price(self, price: Wei, *, is_sealed: bool) -> list[Finding]:
+        if price and not is_sealed:
+            why = f"Project {self.project_id} takes plain models, so it cannot honour {OPTION}."
+            return [Finding(Rule.IGNORED_PRICE, why, "Leave it out.")]
+        if price > self.project.max_reward:
+            most = self.token.format(self.project.max_reward)
+            why = f"No win earns more than {most}, so the model would miss with this {OPTION}."
+            return [Finding(Rule.UNREACHABLE_PRICE, why, "Lower it.")]
+        return []
+
+    def _explain_missing_default(self) -> str:
+        """Return why a Python evaluator's dry run gives no safe default price, or "" if it gives one."""
+        check, show = self.check, self.token.format
+        if check.reward is None:
+            return f"No dry run shows what your model earns ({check.failure})"
+        # An evaluator could score fairly while the contributor looks, and shrink the gain after its owner's win.
+        has_halved = check.reward < _halve(check.earlier_reward)
+        if check.reward >= self._floor and not has_halved:
+            return ""
+        earned = show(check.reward) if check.reward else "nothing"
+        if has_halved or check.rival is not None:
+            winner = "Another model" if check.rival is None else f"A rival's submission {check.rival}"
+            before = f", but earned {show(check.earlier_reward)} before" if check.earlier_reward else ""
+            return f"{winner} has won since you started. Yours earns {earned} against the new champion{before}"
+        if not check.reward:
+            return "Your gain over the champion is too small to earn anything in a dry run"
+        return (
+            f"Your gain is small: it earns {earned} in a dry run, and the lowest default price is {show(self._floor)}"
         )
-        raise PriceNeededError(Reason.BAD_ARGUMENT, why).with_own_remedy()
 
     def _report_price(self, ticket: Ticket) -> None:
         """Tell the user a ticket's price, and warn if the dry run earns less."""
-        if ticket.seal is None or ticket.offer is None or self._is_fixed:
+        if ticket.seal is None or ticket.offer is None or self.is_fixed:
             return
         price, reward = ticket.offer.price, self.check.reward
         if ticket.seal.is_price_stated:
@@ -140,34 +156,30 @@ def _halve(reward: int) -> Wei:
 async def fetch_pricing(check: ChampionCheck, project_id: ProjectId, min_reward: MinReward = None) -> Pricing:
     """Read a project's terms, and parse the price that the contributor has stated.
 
-    Raises Invalid if that is no amount of the project's currency and, unless forced, if the project cannot honour it.
+    Raises Invalid if that is no amount of the project's currency.
     """
     project = await check.reader.market.fetch_stored_project(project_id)
     pricing = Pricing(check, project_id, project, await check.reader.tokens.fetch(project.token))
     if min_reward is None:
         return pricing
-    return replace(pricing, stated=await _parse_min_reward(pricing, min_reward))
-
-
-async def _parse_min_reward(pricing: Pricing, min_reward: str | int) -> Wei | None:
-    """Return a stated price, or None if the project has no use for it."""
-    check, project, token = pricing.check, pricing.project, pricing.token
-    price = _parse_amount(min_reward, token)
-    if project.reward_rule is RewardRule.FIXED:
-        if price > project.max_reward:
-            check.notify(build_warning(f"Every win earns {token.format(project.max_reward)}, so {OPTION} is ignored."))
-        return None
-    has_no_unit = isinstance(min_reward, str) and not split_amount(min_reward)[1]
-    if has_no_unit and 0 < price < compute_min_reward(project):  # the user hardly means the smallest unit
-        raise Invalid(Reason.BAD_ARGUMENT, f"{OPTION} needs a unit, as in '{token.format(project.max_reward // 2)}'")
-    if not await check.reader.market.fetch_is_sealed(pricing.project_id):
-        if price:
-            why = f"project {pricing.project_id} has a gate or is on an older market, so it cannot honour {OPTION}"
-            check.stop(Reason.BAD_ARGUMENT, f"{why}: a model there is public before it is scored")
-        return None
+    price = parse_price(min_reward, project, pricing.token)
+    if not pricing.is_fixed:
+        return replace(pricing, stated=price)
     if price > project.max_reward:
-        most = token.format(project.max_reward)
-        check.stop(Reason.BAD_ARGUMENT, f"no win earns more than {most}, so the model would miss with this {OPTION}")
+        reward = pricing.token.format(project.max_reward)
+        check.notify(build_warning(f"Every win earns {reward}, so {OPTION} is ignored."))
+    return pricing
+
+
+def parse_price(amount: str | int, project: StoredProject, token: Token) -> Wei:
+    """Parse a stated price. Raises Invalid(BAD_ARGUMENT), also for a bare number too small to be meant as wei."""
+    price = _parse_amount(amount, token)
+    has_no_unit = not split_amount(str(amount))[1]
+    is_ignored = project.reward_rule is RewardRule.FIXED
+    # A program may compute its price as a share of a small reward, so an integer gets more room than a typed number.
+    lowest_meant = compute_min_reward(project) // (1 if isinstance(amount, str) else 100)
+    if has_no_unit and not is_ignored and 0 < price < lowest_meant:
+        raise Invalid(Reason.BAD_ARGUMENT, f"{OPTION} needs a unit, as in '{token.format(project.max_reward // 2)}'")
     return price
 
 

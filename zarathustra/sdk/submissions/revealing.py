@@ -18,6 +18,7 @@ from zarathustra.chain.events.history import ChainHistory
 from zarathustra.core.bond_risk import LOSES_BOND
 from zarathustra.core.errors import Invalid, Retry, ZarathustraError
 from zarathustra.core.events import ModelImproved
+from zarathustra.core.findings import Rule
 from zarathustra.core.formatting.turns import describe_plan, describe_stopping, describe_turn, describe_unscored_plan
 from zarathustra.core.project import SubmissionStatus
 from zarathustra.core.reasons import MACHINE_REASONS, Reason
@@ -125,7 +126,7 @@ class Revealer:
             has_late_rival=not is_overtaken,
             cap_loss=trial.cap_loss if trial else 0.0,
             is_cap_used_up=compute_unpaid(project, project.ledger, project.champion_score) == 0,
-            is_forced=self._tickets.is_forced(self._ticket),
+            accepts_cap=Rule.CAPPED_REWARD in self._tickets.read_accepted(self._ticket),
         )
         if trial is None:
             text = describe_unscored_plan(plan, failure, fee=fee)
@@ -136,11 +137,12 @@ class Revealer:
 
     async def _has_missed_a_win(self) -> bool:
         """Return whether a rival won between the model's check and its commit, which the contracts do not excuse."""
-        if self._tickets.is_forced(self._ticket):
-            return False
+        accepted = self._tickets.read_accepted(self._ticket)
         record, model = await fetch_champion_record(self._reader, self._project_id), self._ticket.parameters_cid
+        if record.has_outdated_dry_run(model):
+            return Rule.UNTRIED_MODEL not in accepted
         # An interrupted run may already have replaced the outdated dry run with a failed one.
-        return record.has_outdated_dry_run(model) or record.find_dry_run(model) in LOSES_BOND
+        return record.find_dry_run(model) in LOSES_BOND and Rule.FAILS_DRY_RUN not in accepted
 
     async def _has_champion_changed(self, index: SubmissionIndex) -> bool:
         reader = self._reader

@@ -9,6 +9,7 @@ bond. The payer can read the model in neither format:
 """
 
 import json
+from collections.abc import Sequence
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Final
@@ -17,14 +18,16 @@ from zarathustra.chain.deployments.addresses import format_address
 from zarathustra.chain.nodes.quantities import format_data
 from zarathustra.core.digests import Domain, entry_digest
 from zarathustra.core.errors import Invalid
+from zarathustra.core.findings import Accepted, Finding
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Address, BlockNumber, Digest, EcdsaSignature, ProjectId, SubmissionIndex
 from zarathustra.formats.sealed_model import read_header
 from zarathustra.sdk.accounts.payments import prepare_payment
+from zarathustra.sdk.evaluation.dry_runs import try_model
 from zarathustra.sdk.network.client import Client
 from zarathustra.sdk.projects.quotes import quote_submission, validate_funds
 from zarathustra.sdk.submissions.attempts import fetch_attempts
-from zarathustra.sdk.submissions.champion_check import ChampionCheck
+from zarathustra.sdk.submissions.champion_check import ChampionCheck, TryModel
 from zarathustra.sdk.submissions.contributor import (
     REORGANISED_BLOCKS,
     check_parameters,
@@ -38,6 +41,7 @@ from zarathustra.sdk.submissions.contributor import (
 from zarathustra.sdk.submissions.pricing import MinReward, fetch_pricing
 from zarathustra.sdk.submissions.recipients import validate_recipients
 from zarathustra.sdk.submissions.retrying import Notify, log_notice
+from zarathustra.sdk.submissions.review import Review
 from zarathustra.sdk.submissions.sealing import prepare_upload
 from zarathustra.sdk.submissions.signed_reveals import (
     SEPARATOR,
@@ -97,20 +101,26 @@ async def prepare_entry(
     project_id: ProjectId,
     parameters: bytes,
     *,
-    force: bool = False,
+    score: TryModel = try_model,
+    accepted: Accepted = frozenset(),
+    findings: Sequence[Finding] = (),
     min_reward: MinReward = None,
 ) -> Ticket:
     """Save a submission whose bond a sponsor will pay, and return its local record (ticket). This needs no ETH.
 
     If an unfinished submission of the same model exists, its ticket is reused. `submission resume` will not pay this
-    ticket's bond. Raises Invalid if operators would reject the model, and as `ChampionCheck` and `Pricing` do.
+    ticket's bond. Raises Invalid if operators would reject the model, and Refusal as `Review` does.
     """
-    check = ChampionCheck(client.reader, tickets, log_notice, force=force)
+    check = ChampionCheck(client.reader, tickets, log_notice, score)
     model = await check_parameters(client, project_id, parameters)
     pricing = await fetch_pricing(check, project_id, min_reward)
+    review = Review(pricing, accepted, findings)
     upload = await prepare_upload(client, tickets, project_id, model)
     for path, ticket in find_open_tickets(client, tickets, project_id, upload.cid):
         if await is_unfinished(client.reader, ticket):
+            if await find_submission(client.reader, ticket) is None:
+                await review.approve(model, await fetch_attempts(client, ticket), ticket)
+            tickets.add_accepted(ticket, accepted)
             tickets.leave_to_payer(ticket)
             tickets.keep_parameters(ticket, upload.content)
             return await pricing.update_price(path, ticket)
@@ -118,8 +128,8 @@ async def prepare_entry(
     if attempts.pending is not None:
         why = f"this model is already submission {attempts.pending}: submit it again to continue"
         raise Invalid(Reason.WRONG_PHASE, why)
-    await check.run(model, attempts)
-    ticket = await pricing.add_price(attempts.ticket, model)
+    ticket = await review.approve(model, attempts, attempts.ticket)
+    tickets.add_accepted(ticket, accepted)
     tickets.leave_to_payer(ticket)  # written first, so that `resume` cannot pay after a crash here
     return await pricing.update_price(tickets.create(ticket, upload.content), ticket)
 

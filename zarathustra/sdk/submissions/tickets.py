@@ -3,7 +3,7 @@
     <folder>/<chain id>-<project id>-<commitment>.json            open ticket: may still need its commit or reveal
     <folder>/<chain id>-<project id>-<commitment>.safetensors     the file to upload, sealed or plain
     <folder>/<chain id>-<project id>-<commitment>.payer           empty marker: another account pays the bond
-    <folder>/<chain id>-<project id>-<commitment>.forced          empty marker: reveal despite the reward's cap
+    <folder>/<chain id>-<project id>-<commitment>.accepted        `waivers/1`: the ids of the accepted rules
     <folder>/<chain id>-<project id>-<commitment>.note            the contributor's note, until a relayer has it
     <folder>/<chain id>-<project id>-<commitment>.payment         payment journal, as in `payment_folder.py`
     <folder>/finished/<chain id>-<project id>-<commitment>.json   archived ticket: the submission is final
@@ -29,6 +29,7 @@ from zarathustra.core.config_files import parse_json
 from zarathustra.core.decoding import NotUnicodeError, decode_unicode
 from zarathustra.core.digests import commitment
 from zarathustra.core.errors import Invalid
+from zarathustra.core.findings import RULES, Accepted, Rule, parse_accept
 from zarathustra.core.reasons import Reason
 from zarathustra.core.sealing import KEY_BYTES, Recipients, Seller
 from zarathustra.core.types import MAX_OPERATORS, Address, BlockNumber, Cid, ProjectId, SetVersion, Wei
@@ -39,6 +40,7 @@ from zarathustra.system.atomic_files import PRIVATE, create_file, lock_folder, r
 
 FORMAT: Final = "ticket/1"
 SEALED_FORMAT: Final = "ticket/2"
+ACCEPTED_FORMAT: Final = "waivers/1"
 MAX_TICKET_BYTES: Final = 32 * 1024  # room for the keys of the largest operator set
 SALT_LENGTH: Final = 32
 MAX_PRICE: Final = 2**96 - 1
@@ -261,12 +263,24 @@ class TicketFolder:
         """Record that another account pays the bond, so `submission resume` will not. Raises Invalid(BAD_TICKET)."""
         self._create_marker(_get_payer_marker_path(self._folder / ticket.name))
 
-    def mark_forced(self, ticket: Ticket) -> None:
-        """Record `--force`, so that it still applies in `submission resume`. Raises Invalid(BAD_TICKET)."""
-        self._create_marker(_get_force_marker_path(self._folder / ticket.name))
+    def add_accepted(self, ticket: Ticket, accepted: Accepted) -> None:
+        """Record accepted rules, so that they still apply in `submission resume`. Raises Invalid(BAD_TICKET)."""
+        if accepted <= self.read_accepted(ticket):
+            return
+        path = _get_accepted_path(self._folder / ticket.name)
+        with self._lock_for_writing(path):
+            document = {"format": ACCEPTED_FORMAT, "rules": sorted(accepted | self.read_accepted(ticket))}
+            replace_file(path, json.dumps(document).encode(), mode=PRIVATE)
 
-    def is_forced(self, ticket: Ticket) -> bool:
-        return _get_force_marker_path(self._folder / ticket.name).exists()
+    def read_accepted(self, ticket: Ticket) -> Accepted:
+        """Return the rules that were accepted for a ticket. A damaged file accepts none, which is the safe side."""
+        path, accepted = self._folder / ticket.name, set[Rule]()
+        if _get_force_marker_path(path).exists():
+            accepted = {*parse_accept(force=True), Rule.CAPPED_REWARD}
+        with suppress(OSError, Invalid, ValueError, KeyError, TypeError):
+            names = parse_document(_get_accepted_path(path).read_text(encoding="utf-8"), ACCEPTED_FORMAT)["rules"]
+            accepted |= {RULES[name] for name in names if name in RULES}  # a later release may know more rules
+        return frozenset(accepted)
 
     def save_note(self, ticket: Ticket, text: str) -> None:
         """Save or replace a submission's note. Raises Invalid(BAD_TICKET)."""
@@ -402,6 +416,7 @@ class TicketFolder:
         try:
             _get_model_path(path).unlink(missing_ok=True)
             _get_payer_marker_path(path).unlink(missing_ok=True)
+            _get_accepted_path(path).unlink(missing_ok=True)
             _get_force_marker_path(path).unlink(missing_ok=True)
             _get_note_path(path).unlink(missing_ok=True)
             path.with_suffix(".payment").unlink(missing_ok=True)
@@ -434,7 +449,12 @@ def _get_payer_marker_path(path: Path) -> Path:
     return path.with_suffix(".payer")
 
 
+def _get_accepted_path(path: Path) -> Path:
+    return path.with_suffix(".accepted")
+
+
 def _get_force_marker_path(path: Path) -> Path:
+    """Return the path of the empty file with which releases 0.9.0 to 0.12.0 recorded `--force`."""
     return path.with_suffix(".forced")
 
 

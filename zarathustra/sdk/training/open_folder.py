@@ -1,5 +1,7 @@
 """`OpenFolder`: lets a training script read a project's rows, score a model and save it for submission."""
 
+import warnings
+from collections.abc import Callable, Sequence
 from os import PathLike
 from pathlib import Path
 from typing import Any, Final, cast
@@ -8,6 +10,7 @@ import numpy as np
 
 from zarathustra.converters import import_model
 from zarathustra.converters.loading import load_model
+from zarathustra.core.findings import Finding, collect_findings, decide, parse_accept
 from zarathustra.core.promotion import MIN_ROUNDS
 from zarathustra.core.types import Seed
 from zarathustra.files.user_files import write_file
@@ -58,10 +61,12 @@ class OpenFolder:
 
     def score(self, model: Any, rows: slice) -> str:
         """Return the project's metric for a model on these rows, such as "RMSE 612.3"."""
-        chosen = self._rows.select(rows)
-        return self._measure.format_score(chosen.score(chosen.predict(self._convert_model(model, force=True))))
+        chosen, content = self._rows.select(rows), self._convert_model(model, None, lambda _: None)  # `save` checks it
+        return self._measure.format_score(chosen.score(chosen.predict(content)))
 
-    def save(self, model: Any, name: str = MODEL, *, fitted_on: Any = None, force: bool = False) -> Path:
+    def save(
+        self, model: Any, name: str = MODEL, *, fitted_on: Any = None, accept: Sequence[str] = (), force: bool = False
+    ) -> Path:
         """Convert a model, print its score on the training rows, write the file to submit, and return its path.
 
         Args:
@@ -70,18 +75,22 @@ class OpenFolder:
             fitted_on: The table that you passed to `fit`, as a DataFrame, an array or a path. If you edited its
                 columns, the error names them, because the model would be scored on unedited ones. It is required
                 if the model shows signs of an edit.
-            force: Save the model even if it is no better than a constant, was probably misread, or would lose test
-                rows to texts that no training row has.
+            accept: The ids of the rules whose findings should not stop the call, such as "no-better-than-constant".
+            force: Accept every objection.
 
         Raises:
             Invalid: The model is unsupported, exceeds the project's limits, predicts differently after the conversion,
                 or fails the check against the labels or `fitted_on`.
         """
-        model = load_model(model)
-        content = self._convert_model(model, fitted_on, force=force)
+        accepted, model = parse_accept(accept, force=force), load_model(model)
+        with collect_findings() as findings:
+            content = self._convert_model(model, fitted_on, findings.append)
         looks_for_edits = fitted_on is None and not isinstance(model, bytes)  # a converted file takes no `fitted_on`
         if check := check_labels(self._artefacts, content, looks_for_edits=looks_for_edits):
-            check.report(force=force)
+            check.print_scores()
+            findings += check.findings
+        for finding in decide(findings, accepted):
+            warnings.warn(finding.describe(), stacklevel=2)
         return write_file(self._folder / name, content)
 
     def _read_optional(self, name: str) -> bytes:
@@ -94,7 +103,7 @@ class OpenFolder:
         rounds = list(map(evaluator.open_task(self._architecture.inputs, SEED, MIN_ROUNDS), range(MIN_ROUNDS)))
         return {name: cast("Any", np.concatenate([samples[name] for samples in rounds])) for name in rounds[0]}
 
-    def _convert_model(self, model: Any, fitted_on: Any = None, *, force: bool = False) -> bytes:
+    def _convert_model(self, model: Any, fitted_on: Any, report: Callable[[Finding], None]) -> bytes:
         return import_model(
             model,
             self._architecture,
@@ -103,6 +112,6 @@ class OpenFolder:
             outputs="values" if self._goal.definition.is_regression else "logits",
             targets=self.targets,
             fitted_on=fitted_on,
-            force=force,
+            report=report,
             needs_fitted_on=True,
         )

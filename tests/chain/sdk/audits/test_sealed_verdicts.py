@@ -7,6 +7,7 @@ import pytest
 
 from tests.kit.chain.accounts import open_account, publish
 from tests.kit.chain.market import ACCOUNTS, CONTRIBUTOR, ETHER, OPERATOR_KEYS, SALT, Verdict
+from tests.kit.dry_runs import UNTRIED
 from tests.kit.line_project import LINE_TERMS, build_artefacts, build_model, compute_loss
 from tests.kit.scoring.fake_models import ArtefactStore
 from zarathustra.core.outcomes import Code, Outcome
@@ -85,7 +86,7 @@ async def test_wins_verify_whenever_their_keys_came(market, client, collect, dis
 async def test_only_its_contributor_can_check_the_scores_of_a_miss_by_price(market, client, collect, tmp_path, rule):
     await publish(market, replace(TERMS, reward_rule=rule), artefacts=build_artefacts(), verdict=BASELINE)
     tickets = TicketFolder(tmp_path / "tickets")
-    entered = await enter(client, tickets, 1, build_model(0.75), force=True, min_reward="0.26 ETH")
+    entered = await enter(client, tickets, 1, build_model(0.75), **UNTRIED, min_reward="0.26 ETH")
     await market.certify(await assess(market))
     entered.end(tickets, is_final=True)
 

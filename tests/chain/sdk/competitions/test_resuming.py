@@ -484,9 +484,9 @@ async def test_default_rules_get_no_warning_and_the_older_sequence_still_pays(co
     await contest.market.certify(Verdict())
     await owner.holdout.open(project_id, (await contest.fetch()).seal, (await contest.fetch()).deadline)
     older = replace(contest, project_id=project_id)
-    rules = " ".join(await fetch_weak_rules(contest.reader, project_id))
+    rules = " ".join(map(str, await fetch_weak_rules(contest.reader, project_id)))
     assert all(text in rules for text in ("No part of the prize", "more than 90 %", "before operators have checked"))
-    with pytest.raises(Invalid, match=r"before operators have checked.*--force"):
+    with pytest.raises(Invalid, match=r"before operators have checked.*--accept unchecked-test-set"):
         await enter_competition(older.entrant(0), older.tickets(0), project_id, BEST, EntryOptions(), print)
 
     await reach_turn(older)

@@ -11,7 +11,7 @@ import pytest
 from tests.kit.chain.accounts import open_account, publish
 from tests.kit.chain.market import ACCOUNTS, CONTRIBUTOR, IMPROVED, OWNER, TestMarket, Verdict
 from tests.kit.chain.releases import on_unsealed_contracts
-from tests.kit.dry_runs import lack_sandbox, never_score, predict
+from tests.kit.dry_runs import EXPOSED, FORCED, UNTRIED, lack_sandbox, never_score, predict
 from tests.kit.line_project import GOAL, LINE_TERMS, build_artefacts, build_model, open_with_key
 from tests.kit.waiting import within
 from zarathustra.chain.contract_releases import NEWEST, SEVENTH
@@ -61,6 +61,7 @@ class Notebook:
         return await pull_project(self.client.reader, 1, self.folder)
 
     async def submit(self, model, **options):
+        options = {"accepted": EXPOSED} | options
         entered = await within(enter(self.client, self.tickets, 1, model, notify=self.notices.append, **options))
         entered.end(self.tickets, is_final=False)
         return entered
@@ -88,12 +89,12 @@ async def notebook(market, tmp_path, monkeypatch, request):
 
 @pytest.mark.parametrize("notebook", [GOAL, None], indirect=True)
 async def test_worse_model_is_stopped_before_the_first_win_unless_it_is_forced(notebook, capsys):
-    with pytest.raises(Invalid, match=r"bond_at_risk.*WORSE in a dry run.*--force"):
+    with pytest.raises(Invalid, match=r"bond_at_risk.*WORSE in a dry run.*--accept fails-dry-run"):
         await notebook.submit(BAD)
     assert "trying your model against the champion" in capsys.readouterr().err
     assert await notebook.count_bonds() == 0
     assert not notebook.tickets.list_open(notebook.market.deployment, notebook.client.address).tickets
-    await notebook.submit(BAD, score=never_score, force=True)
+    await notebook.submit(BAD, score=never_score, accepted=FORCED)
     assert "WORSE in a dry run" in notebook.output
     assert await notebook.count_bonds() == 1
 
@@ -137,24 +138,24 @@ async def test_model_that_operators_judged_worse_is_not_paid_for_again(notebook,
     await notebook.market.certify(Verdict(challenger_score=-5_000_000, gain_lower_bound=-5_000_000))
     notebook.lose_machine()
     with pytest.raises(Invalid, match="was WORSE than the same champion"):
-        await notebook.submit(BAD, score=never_score)
+        await notebook.submit(BAD, score=lack_sandbox)
     assert "WORSE as submission 1" in notebook.output
     assert await notebook.count_bonds() == 1
-    assert (await notebook.submit(BAD, force=True)).index == 2
+    assert (await notebook.submit(BAD, **UNTRIED)).index == 2
 
 
 async def test_other_file_pays_no_second_bond_beside_a_lost_ticket(notebook):
-    await commit_model(notebook.client, notebook.tickets, 1, FAIR, force=True)
+    await commit_model(notebook.client, notebook.tickets, 1, FAIR, **UNTRIED)
     notebook.lose_machine()
     with pytest.raises(Invalid, match="submission 1 is not revealed"):
-        await notebook.submit(BEST, score=never_score)
+        await notebook.submit(BEST, score=lack_sandbox)
     assert await notebook.count_bonds() == 1
     assert (await notebook.submit(FAIR, score=never_score)).index == 1
 
 
 async def test_third_pending_commit_says_what_to_do(notebook):
     for model in (FAIR, GOOD):
-        await commit_model(notebook.client, notebook.tickets, 1, model, force=True)
+        await commit_model(notebook.client, notebook.tickets, 1, model, **UNTRIED)
     with pytest.raises(Invalid, match=r"as many pending submissions.*submission resume --wait") as caught:
         await commit_model(notebook.client, notebook.tickets, 1, BEST)
     assert caught.value.details["error"] == "TooManyPendingOfAccount"
@@ -178,9 +179,9 @@ async def test_lucky_dry_run_is_reported_with_its_chance(notebook, monkeypatch):
 
 
 async def test_own_win_is_not_announced_as_a_rivals(notebook):
-    await notebook.submit(FAIR, force=True)
+    await notebook.submit(FAIR, **UNTRIED)
     await notebook.market.certify(IMPROVED)
-    await notebook.submit(BEST, force=True)
+    await notebook.submit(BEST, **UNTRIED)
     assert "your own submission 1" in notebook.output
     assert "since you started" not in notebook.output
 
@@ -198,39 +199,40 @@ async def test_without_a_sandbox_a_new_machine_warns_and_runs_no_code(notebook, 
     assert await notebook.count_bonds() == 1
 
 
-async def test_sponsored_entry_that_would_lose_its_bond_needs_force(notebook):
+async def test_sponsored_entry_that_would_lose_its_bond_is_stopped(notebook):
     await notebook.add_rival()
     with pytest.raises(Invalid, match="WORSE in a dry run"):
         await prepare_entry(notebook.client, notebook.tickets, 1, FAIR)
-    ticket = await prepare_entry(notebook.client, notebook.tickets, 1, FAIR, force=True)
+    ticket = await prepare_entry(notebook.client, notebook.tickets, 1, FAIR, **UNTRIED)
     assert ticket.model_cid == compute_cid(FAIR)
 
 
 @pytest.mark.parametrize("notebook", [GOAL, None], indirect=True)
-async def test_without_a_sandbox_a_model_that_is_older_than_the_champion_needs_force(notebook):
+async def test_without_a_sandbox_a_model_that_is_older_than_the_champion_is_stopped(notebook):
     await notebook.add_rival()
-    with pytest.raises(Invalid, match=r"dry-run 1 .*--force"):
+    with pytest.raises(Invalid, match=r"dry-run 1 .*--accept untried-model"):
         await notebook.submit(BEST, score=lack_sandbox)
-    await notebook.submit(BEST, score=never_score, force=True)
+    await notebook.submit(BEST, **UNTRIED)
     assert await notebook.count_bonds() == 1
 
 
 async def test_unpaid_ticket_is_checked_again_when_it_is_resumed_unless_it_was_forced(notebook):
     client, tickets = notebook.client, notebook.tickets
     saved, forced = [await save_or_reuse_ticket(client, tickets, 1, compute_cid(model), model) for model in (FAIR, BAD)]
-    tickets.mark_forced(forced[1])
+    tickets.add_accepted(saved[1], EXPOSED)
+    tickets.add_accepted(forced[1], FORCED)
     await notebook.add_rival()
     with pytest.raises(Invalid, match="new champion"):
         await resume_submission(client, tickets, *saved, score=predict(Outcome.WORSE))
     assert (await notebook.count_bonds(), saved[0].exists()) == (0, False)
-    await within(resume_submission(client, tickets, *forced, score=never_score))
+    await within(resume_submission(client, tickets, *forced, score=predict(Outcome.WORSE)))
     assert await notebook.count_bonds() == 1
 
 
 @on_unsealed_contracts
 async def test_hopeless_model_that_is_overtaken_in_the_queue_stays_private(notebook):
     await notebook.add_rival(wins=False)
-    await commit_model(notebook.client, notebook.tickets, 1, FAIR, force=True)
+    await commit_model(notebook.client, notebook.tickets, 1, FAIR, **UNTRIED)
     await notebook.market.certify(IMPROVED)
     await notebook.submit(FAIR)
     assert (await notebook.market.reader.fetch_submission(1, 2)).outcome is Outcome.UNREVEALED
@@ -266,7 +268,7 @@ async def test_copy_of_the_champion_is_stopped(notebook):
 @pytest.mark.parametrize("market", [NEWEST, SEVENTH], ids=["sealed", "plain"], indirect=True)
 async def test_key_and_model_restore_a_submission_until_it_is_final(notebook):
     await notebook.add_rival(wins=False)
-    index = await commit_model(notebook.client, notebook.tickets, 1, BEST, force=True)
+    index = await commit_model(notebook.client, notebook.tickets, 1, BEST, **UNTRIED)
     await notebook.market.certify(Verdict())
     for _stage in ("committed", "revealed"):
         notebook.lose_machine()
@@ -280,7 +282,7 @@ async def test_key_and_model_restore_a_submission_until_it_is_final(notebook):
 async def test_commit_from_long_ago_is_restored(market, tmp_path):
     await publish(market, replace(LINE_TERMS, reveal_blocks=200), artefacts=build_artefacts())
     client = open_with_key(market, ACCOUNTS[CONTRIBUTOR])
-    await commit_model(client, TicketFolder(tmp_path / "first"), 1, BEST, force=True)
+    await commit_model(client, TicketFolder(tmp_path / "first"), 1, BEST, **UNTRIED)
     await open_account(market, ACCOUNTS[OWNER]).market.commit(1, b"\1" * 32, value=LINE_TERMS.bond)
     await market.rpc.call("anvil_mine", hex(140))
     for machine in ("second", "third"):
@@ -289,7 +291,7 @@ async def test_commit_from_long_ago_is_restored(market, tmp_path):
 
 @on_unsealed_contracts
 async def test_ticket_with_a_random_salt_still_works_and_is_not_paid_again(notebook):
-    await commit_model(replace(notebook.client, derive_salt=None), notebook.tickets, 1, BEST, force=True)
+    await commit_model(replace(notebook.client, derive_salt=None), notebook.tickets, 1, BEST, **UNTRIED)
     assert (await notebook.submit(BEST)).index == 1
     notebook.lose_machine()
     with pytest.raises(Invalid, match="submission watch 1 1"):

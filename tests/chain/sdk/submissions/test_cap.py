@@ -15,7 +15,7 @@ from tests.kit.publishing import publish_project
 from tests.kit.waiting import within
 from zarathustra.chain.contract_releases import SIXTH
 from zarathustra.core.errors import Invalid
-from zarathustra.core.findings import Rule
+from zarathustra.core.findings import Rule, parse_accept
 from zarathustra.core.outcomes import Outcome
 from zarathustra.core.project import RewardRule
 from zarathustra.sdk.audits.verdicts import check_evidence, collect_evidence
@@ -142,7 +142,7 @@ async def test_no_bond_is_paid_if_a_win_during_the_command_halves_the_reward(mar
             await market.certify(await build_verdict(market, 0.6, 0.15))
         return replace(trial, cap_loss=0.5)
 
-    with pytest.raises(Invalid, match="another model has won meanwhile"):
+    with pytest.raises(Invalid, match="capped-reward"):
         await within(enter(client, tickets, 1, model, score=score_while_the_owner_wins, accepted=EXPOSED))
     assert not await market.reader.fetch_indexes_of(1, client.address)
     price = trial.reward // 100  # the cap leaves less than the lowest default price
@@ -177,8 +177,8 @@ async def test_old_market_drops_the_cap_only_with_force_and_if_the_terms_allow_i
     owner, saved = open_account(market, ACCOUNTS[OWNER]), replace(CAPPED, allow_uncapped=True)
     for terms, force in ((CAPPED, True), (saved, False)):
         with pytest.raises(Invalid, match="do not support the cap"):
-            await publish_project(owner, build_artefacts(), terms, force=force)
-    await publish_project(owner, build_artefacts(), saved, force=True)
+            await publish_project(owner, build_artefacts(), terms, accepted=parse_accept(force=force))
+    await publish_project(owner, build_artefacts(), saved, accepted=parse_accept(force=True))
     await market.certify(await build_verdict(market, 1, 1))
 
     assert (await market.reader.fetch_stored_project(1)).reward_rule is RewardRule.LINEAR

@@ -20,7 +20,7 @@ from zarathustra.cli.output import Steps
 from zarathustra.core.errors import Invalid
 from zarathustra.sdk.inference.loading import fetch_predictor
 from zarathustra.sdk.submissions.contributor import check_parameters
-from zarathustra.sdk.submissions.converting import convert_and_check, convert_model
+from zarathustra.sdk.submissions.converting import convert_model
 
 pytest_plugins = ["tests.kit.chain.anvil_fixture"]
 
@@ -61,11 +61,10 @@ async def test_published_training_rows_check_the_table_of_fit_and_new_rows(
     x.to_parquet(table)
     async with prepare_contest(market, tmp_path) as prepared:
         contest = await replace(prepared, artefacts=hosted.draft.artefacts, test_set=hosted.draft.test_set).publish()
-        with pytest.raises(Invalid, match="other values in 'size'"):
-            await prepare_model(contest.reader, contest.project_id, ModelFile(model, False, table), Steps(as_json=True))
-        with pytest.raises(Invalid, match=r"'size'.*`fitted_on`"):
-            await prepare_model(contest.reader, contest.project_id, ModelFile(model, False, None), Steps(as_json=True))
-        with pytest.warns(UserWarning, match="'size'"):
-            assert (await convert_and_check(contest.reader, contest.project_id, model, fitted_on=x, force=True)).check
+        for fitted_on, rule in ((table, "edited-table"), (None, "suspected-edit")):
+            file = ModelFile(model, frozenset(), fitted_on)
+            checked = await prepare_model(contest.reader, contest.project_id, file, Steps(as_json=True))
+            assert (checked.findings[0].rule, "'size'" in checked.findings[0].message) == (rule, True)
+            assert checked.check is not None
         predictor = await fetch_predictor(contest.reader, contest.project_id)
     assert "far outside" in predictor.predict({"size": [1500]}).warnings[0]

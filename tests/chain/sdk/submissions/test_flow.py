@@ -2,6 +2,7 @@
 
 import asyncio
 from dataclasses import replace
+from itertools import takewhile
 from pathlib import Path
 
 import pytest
@@ -20,7 +21,7 @@ from tests.kit.chain.market import (
     open_market,
 )
 from tests.kit.chain.releases import on_unsealed_contracts
-from tests.kit.dry_runs import lack_sandbox
+from tests.kit.dry_runs import UNTRIED, lack_sandbox
 from tests.kit.scoring.artefacts import PYTHON_EVALUATOR
 from tests.kit.simnet.projects import ARTEFACTS, BEST_PARAMETERS, BETTER_PARAMETERS
 from tests.kit.waiting import until, within
@@ -72,7 +73,7 @@ async def test_commit_rejected_after_the_checks_leaves_no_ticket_to_resume(marke
     closed: list[object] = []
     client = open_account(market, ACCOUNTS[CONTRIBUTOR], rpc=HookedRpc(market.rpc, before=close_once_saved))
     with pytest.raises(Invalid, match="ProjectNotOpen"):
-        await enter(client, tickets, project_id, BETTER_PARAMETERS, force=True)
+        await enter(client, tickets, project_id, BETTER_PARAMETERS, **UNTRIED)
     assert closed
     assert tickets.list_open(market.deployment, client.address).tickets == []
 
@@ -124,6 +125,7 @@ async def test_python_evaluator_warning_comes_before_the_ticket_is_created(marke
         BETTER_PARAMETERS,
         lambda *step: heard.append(step),
         notify=heard.append,
-        force=True,
+        **UNTRIED,
     )
-    assert "read it without paying" in heard[0].text
+    before_ticket = takewhile(lambda item: isinstance(item, Notice), heard)
+    assert any("read it without paying" in notice.text for notice in before_ticket)

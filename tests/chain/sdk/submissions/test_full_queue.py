@@ -8,6 +8,7 @@ import pytest
 from tests.kit.chain.accounts import TERMS, open_account, publish
 from tests.kit.chain.hooked_rpc import HookedRpc
 from tests.kit.chain.market import ACCOUNTS, CONTRIBUTOR, ETHER, IMPROVED, OWNER, Verdict
+from tests.kit.dry_runs import EXPOSED, UNTRIED
 from tests.kit.simnet.projects import ARTEFACTS, BEST_PARAMETERS, BETTER_PARAMETERS
 from tests.kit.waiting import within
 from zarathustra.cli.errors import describe_error
@@ -41,7 +42,7 @@ class Queue:
         await self.market.rpc.call("anvil_setBalance", "0x" + rival.address.hex(), hex(ETHER))
         await rival.market.commit(self.project_id, rival.address.ljust(32, b"\0"), value=TERMS.bond)
 
-    def submit(self, seconds, *, force=True):
+    def submit(self, seconds, checks=UNTRIED):
         def notify(notice):
             if notice == WAITING:
                 self.is_waiting.set()
@@ -51,7 +52,7 @@ class Queue:
                 self.committed.put_nowait(standing.index)
 
         entry = self.client, self.tickets, self.project_id, BETTER_PARAMETERS
-        return asyncio.create_task(enter(*entry, tell, notify=notify, queue_seconds=seconds, force=force))
+        return asyncio.create_task(enter(*entry, tell, notify=notify, queue_seconds=seconds, **checks))
 
     def list_tickets(self):
         return self.tickets.list_open(self.market.deployment, self.client.address).tickets
@@ -101,7 +102,7 @@ async def test_contributor_who_loses_the_last_slot_takes_the_next(queue, market)
 async def test_model_that_is_overtaken_while_it_waits_pays_no_bond(queue, market, monkeypatch):
     monkeypatch.setattr(dry_runs, "MAX_DRAWINGS", 1)
     await queue.add_rival()
-    submitting = queue.submit(inf, force=False)
+    submitting = queue.submit(inf, checks={"accepted": EXPOSED})
     await within(queue.is_waiting.wait())
 
     await market.certify(IMPROVED)

@@ -15,12 +15,14 @@ from tests.kit.chain.anvil import mine
 from tests.kit.chain.hooked_rpc import HookedRpc
 from tests.kit.chain.market import ACCOUNTS, CONTRIBUTOR, ETHER, OPERATOR_KEYS, OWNER, WORSE, TestMarket, Verdict
 from tests.kit.chain.releases import on_unsealed_contracts
-from tests.kit.dry_runs import lack_sandbox, never_score, predict
+from tests.kit.dry_runs import EXPOSED, FORCED, UNTRIED, lack_sandbox, never_score, predict
 from tests.kit.line_project import LINE_TERMS, build_artefacts, build_model, open_with_key
 from tests.kit.waiting import within
+from zarathustra.chain.contract_releases import NEWEST, SEVENTH
 from zarathustra.chain.contracts import COIN
 from zarathustra.chain.stored import RewardStatus
 from zarathustra.core.errors import Invalid, Retry
+from zarathustra.core.findings import Finding, Refusal, Rule, parse_accept
 from zarathustra.core.outcomes import Code, Outcome
 from zarathustra.core.project import RewardRule, SubmissionStatus
 from zarathustra.core.reasons import Reason
@@ -78,7 +80,7 @@ class Trainer:
         shutil.rmtree(self.machine)
 
     async def submit(self, model=MODEL, score=WINS, **options):
-        notify = self.notices.append
+        notify, options = self.notices.append, {"accepted": EXPOSED} | options
         return await within(enter(self.client, self.tickets, 1, model, notify=notify, score=score, **options))
 
     async def record_dry_run(self, reward, outcome=Outcome.IMPROVED):
@@ -88,7 +90,7 @@ class Trainer:
     async def commit(self, **options):
         """Commit after a dry run that has won."""
         await self.record_dry_run(REWARD)
-        return await commit_model(self.client, self.tickets, 1, MODEL, self.notices.append, **options)
+        return await commit_model(self.client, self.tickets, 1, MODEL, self.notices.append, accepted=EXPOSED, **options)
 
     async def resume(self, index):
         found = await find_ticket(self.client, self.tickets, 1, index)
@@ -152,7 +154,7 @@ async def test_submit_offers_a_file_for_operators_at_half_of_the_recorded_dry_ru
     for keys in OPERATOR_KEYS:
         assert open_model(file, find_model_key(file, derive_operator_key(keys.ecdsa.reveal()))) == MODEL
     await trainer.assert_secret(entered)
-    assert "without paying" not in trainer.output
+    assert "unsealed-model" not in trainer.output
     assert {stat.S_IMODE(path.stat().st_mode) for path in trainer.tickets.path.iterdir()} == {0o600}
 
 
@@ -206,28 +208,28 @@ async def test_contributor_offers_at_once_behind_absent_ones_who_time_out_togeth
 
 
 async def test_python_evaluator_without_a_dry_run_needs_a_stated_price(trainer):
-    for force in (False, True):
-        with pytest.raises(Invalid, match=r"needs a price.*no sandbox.*--min-reward"):
-            await trainer.submit(score=lack_sandbox, force=force)
+    for accepted in (EXPOSED, FORCED):
+        with pytest.raises(Invalid, match=r"no sandbox.*needs a price.*--min-reward"):
+            await trainer.submit(score=lack_sandbox, accepted=accepted)
     assert (await trainer.count_bonds(), trainer.tickets.list_all(trainer.market.deployment.chain_id, 1)) == (0, [])
-    await trainer.submit(score=never_score, force=True, min_reward="0.25 ETH")
-    await trainer.submit(OTHER, force=True)
+    await trainer.submit(score=lack_sandbox, min_reward="0.25 ETH")
+    await trainer.submit(OTHER, accepted=FORCED)
     assert [await trainer.fetch_price(index) for index in (1, 2)] == [ETHER // 4, REWARD // 2]
 
 
-@pytest.mark.parametrize("force", [False, True])
-async def test_dry_run_that_misses_or_earns_less_than_the_bond_needs_a_stated_price(trainer, force):
+@pytest.mark.parametrize("accepted", [EXPOSED, FORCED], ids=["default", "forced"])
+async def test_dry_run_that_misses_or_earns_less_than_the_bond_needs_a_stated_price(trainer, accepted):
     client, tickets = trainer.client, trainer.tickets
     for score in (predict(Outcome.NOT_IMPROVED), predict(Outcome.IMPROVED, gain=TERMS.bond // RATE - 1)):
-        with pytest.raises(Invalid, match=r"needs a price.*lowest default price.*--min-reward"):
-            await trainer.submit(score=score, force=force)
+        with pytest.raises(Invalid, match=r"Your gain.*small.*needs a price.*--min-reward"):
+            await trainer.submit(score=score, accepted=accepted)
     await trainer.record_dry_run(TERMS.bond - 1)
     for begin in (commit_model, prepare_entry):
         with pytest.raises(Invalid, match="needs a price"):
-            await begin(client, tickets, 1, MODEL, force=force)
+            await begin(client, tickets, 1, MODEL, accepted=accepted)
     assert (await trainer.count_bonds(), tickets.list_all(trainer.market.deployment.chain_id, 1)) == (0, [])
 
-    await trainer.submit(score=never_score, force=force, min_reward="0")
+    await trainer.submit(score=never_score, accepted=accepted, min_reward="0")
     assert await trainer.fetch_price() == 0
 
 
@@ -237,7 +239,7 @@ async def test_dry_run_that_misses_or_earns_less_than_the_bond_needs_a_stated_pr
 async def test_shrunken_dry_run_cannot_push_the_default_price_below_the_floor(trainer, max_reward, floor):
     await publish(trainer.market, replace(TERMS, max_reward=max_reward, pool=max_reward), artefacts=build_artefacts())
     score = predict(Outcome.IMPROVED, gain=floor // RATE)
-    await enter(trainer.client, trainer.tickets, 2, MODEL, notify=trainer.notices.append, score=score)
+    await enter(trainer.client, trainer.tickets, 2, MODEL, notify=trainer.notices.append, score=score, accepted=EXPOSED)
     assert (await trainer.market.reader.fetch_offer(2, 1)).price == floor
     assert "the lowest default price" in trainer.output
 
@@ -246,7 +248,9 @@ async def test_reward_that_halves_against_a_new_champion_needs_a_stated_price_or
     await trainer.record_dry_run(ETHER)
     await trainer.market.win_sealed(1, OTHER, improve(GAIN // 100))
     bonds = await trainer.count_bonds()
-    with pytest.raises(Invalid, match=r"earns 0\.44 ETH against the new champion, but earned 1 ETH.*--min-reward"):
+    with pytest.raises(
+        Invalid, match=r"has won.*earns 0\.44 ETH against the new champion, but earned 1 ETH.*--min-reward"
+    ):
         await trainer.submit(score=predict(Outcome.IMPROVED, gain=2_200_000, champion=900_000))
     assert await trainer.count_bonds() == bonds
 
@@ -276,20 +280,76 @@ async def test_paid_ticket_keeps_its_price_after_a_dry_run_that_misses(trainer):
     assert await trainer.fetch_price() == REWARD // 2
 
 
-async def test_project_with_enough_attempts_to_leak_the_model_needs_force(trainer):
-    client, tickets = trainer.client, trainer.tickets
-    await publish(trainer.market, replace(TERMS, max_attempts=20), artefacts=build_artefacts())
-    for begin in (enter, prepare_entry):
-        with pytest.raises(Invalid, match=r"20 attempts.*leak about 480 bytes.*--force"):
-            await begin(client, tickets, 2, MODEL, min_reward="0.25 ETH")
-    assert not await trainer.market.reader.fetch_indexes_of(2, client.address)
+async def list_refused(submitting):
+    with pytest.raises(Refusal) as caught:
+        await submitting
+    return [finding.rule for finding in caught.value.findings]
 
-    entered = await enter(client, tickets, 2, MODEL, notify=trainer.notices.append, force=True, min_reward="0.25 ETH")
-    assert (entered.index, "could leak" in trainer.output) == (1, True)
+
+@pytest.mark.parametrize(
+    ("market", "rule"), [(NEWEST, "model-fits-in-scores"), (SEVENTH, "unsealed-model")], indirect=["market"]
+)
+async def test_model_that_the_owner_could_read_is_submitted_only_if_that_is_accepted_by_name(trainer, rule):
+    client, tickets, forced = trainer.client, trainer.tickets, parse_accept(force=True)
+    for begin in (enter, commit_model, prepare_entry):
+        assert await list_refused(begin(client, tickets, 1, MODEL, score=WINS, accepted=forced)) == [rule]
+    assert (await trainer.count_bonds(), tickets.list_all(trainer.market.deployment.chain_id, 1)) == (0, [])
+
+    entered = await trainer.submit(accepted=parse_accept([rule]))
+    assert (entered.index, f"[{rule}]" in trainer.output) == (1, True)
+
+
+async def test_one_refusal_has_the_findings_of_conversion_dry_run_size_and_price(trainer):
+    differs = Finding(Rule.OTHER_FUNCTION, "The module differs.")
+    submitting = trainer.submit(
+        score=predict(Outcome.WORSE), accepted=frozenset(), findings=[differs], min_reward="2 ETH"
+    )
+    assert await list_refused(submitting) == [
+        "other-function",
+        "fails-dry-run",
+        "model-fits-in-scores",
+        "unreachable-price",
+    ]
+    assert await trainer.count_bonds() == 0
+
+
+@pytest.mark.parametrize("is_recorded_by_0_12", [False, True])
+async def test_resume_pays_only_for_what_the_ticket_has_accepted(trainer, monkeypatch, is_recorded_by_0_12):
+    with monkeypatch.context() as patch:
+        patch.setattr(flow, "commit", AsyncMock(side_effect=InterruptedError))
+        with pytest.raises(InterruptedError):
+            await trainer.commit()
+    [(path, ticket)] = trainer.tickets.list_open(trainer.market.deployment, trainer.client.address).tickets
+    resuming = resume_submission(trainer.client, trainer.tickets, path, ticket, score=never_score)
+
+    if is_recorded_by_0_12:
+        path.with_suffix(".accepted").unlink()
+        path.with_suffix(".forced").touch()
+        assert Rule.FAILS_DRY_RUN in trainer.tickets.read_accepted(ticket)
+        assert (await list_refused(resuming), await trainer.count_bonds()) == (["model-fits-in-scores"], 0)
+    else:
+        assert (await within(resuming)).index == 1
+
+
+async def test_miss_after_a_rivals_win_names_the_rival_first(trainer):
+    await trainer.record_dry_run(REWARD)
+    await trainer.market.win_sealed(1, OTHER, improve(GAIN // 100))
+    trainer.client = open_with_key(trainer.market, EcdsaSecretKey.from_int(0xF00))
+    await trainer.market.rpc.call("anvil_setBalance", "0x" + trainer.client.address.hex(), hex(ETHER))
+    with pytest.raises(Refusal) as caught:
+        await trainer.submit(score=predict(Outcome.NOT_IMPROVED))
+    assert caught.value.message.startswith("A rival's submission 1 has won since you started. Yours earns nothing")
+    assert "owner" not in caught.value.message
 
 
 async def test_price_that_is_malformed_or_out_of_reach_pays_nothing(trainer):
-    for price, cause in ((0.5, "whole number"), ("1", "needs a unit"), ("-1 ETH", "min-reward"), ("2 ETH", "no win")):
+    for price, cause in (
+        (0.5, "whole number"),
+        ("1", "needs a unit"),
+        (1, "needs a unit"),
+        ("-1 ETH", "min-reward"),
+        ("2 ETH", "No win"),
+    ):
         with pytest.raises(Invalid, match=cause):
             await trainer.submit(min_reward=price)
     assert await trainer.count_bonds() == 0
@@ -308,12 +368,12 @@ async def test_commit_uploads_nothing_and_its_price_can_change_until_the_offer(t
     _path, ticket = await find_ticket(trainer.client, trainer.tickets, 1, index)
     with pytest.raises(Retry):
         await trainer.market.artefacts.fetch(ticket.parameters_cid, max_bytes=9_999)
-    assert (ticket.offer.price, await trainer.commit(min_reward=7)) == (REWARD // 2, index)
+    assert (ticket.offer.price, await trainer.commit(min_reward=ETHER // 7)) == (REWARD // 2, index)
 
     await trainer.resume(index)
-    await trainer.submit(min_reward=8)
+    await trainer.submit(min_reward=ETHER // 8)
 
-    assert (await trainer.fetch_price(), await trainer.count_bonds()) == (7, 1)
+    assert (await trainer.fetch_price(), await trainer.count_bonds()) == (ETHER // 7, 1)
     assert "keeps its earlier price" in trainer.output
 
 
@@ -330,7 +390,7 @@ async def test_another_machine_continues_after_the_operators_have_changed(traine
     await trainer.market.certify(WORSE)
     trainer.lose_machine()
     with pytest.raises(Invalid, match=r"was WORSE than the same champion.*cost you the fee"):
-        await trainer.submit(score=never_score)
+        await trainer.submit()
 
 
 async def test_wallets_ticket_and_the_model_continue_on_another_machine(trainer):
@@ -351,7 +411,7 @@ async def test_wallets_ticket_and_the_model_continue_on_another_machine(trainer)
 
 async def test_no_bond_is_paid_unless_the_recipients_have_a_quorum(trainer):
     market, tickets = trainer.market, trainer.tickets
-    ticket = await prepare_entry(trainer.client, tickets, 1, MODEL, force=True, min_reward=0)
+    ticket = await prepare_entry(trainer.client, tickets, 1, MODEL, **UNTRIED, min_reward=0)
     payer = open_account(market, ACCOUNTS[OWNER])
     await market.rotate_signing_key(0)
     await market.governance.deregister_operator(OPERATOR_KEYS[1].operator_id)
@@ -447,7 +507,7 @@ async def test_note_that_contains_the_key_is_not_kept(trainer):
 async def test_sponsor_pays_and_offers_for_an_author_who_has_left(trainer, tmp_path):
     market, key, path = trainer.market, EcdsaSecretKey.from_int(0xA17403), tmp_path / "entry"
     author, payer = open_with_key(market, key), trainer.client
-    ticket = await prepare_entry(author, trainer.tickets, 1, MODEL, force=True, min_reward="0.25 ETH")
+    ticket = await prepare_entry(author, trainer.tickets, 1, MODEL, **UNTRIED, min_reward="0.25 ETH")
     content = pack_entry(sign_entry(key, ticket, payer.address, trainer.tickets))
     assert not any(secret in content for secret in (WEIGHT, ticket.key.hex().encode(), ticket.model_cid.encode()))
     path.write_bytes(content[:-1])

@@ -10,6 +10,7 @@ from devnet.example import load_artefacts
 from tests.kit.chain.accounts import TERMS, open_account, publish
 from tests.kit.chain.market import ACCOUNTS, CONTRIBUTOR, IMPROVED, TestMarket, deploy_first_release, open_market
 from tests.kit.chain.releases import on_unsealed_contracts
+from tests.kit.dry_runs import UNTRIED
 from zarathustra.chain.contracts import COIN
 from zarathustra.chain.nodes.quantities import format_data
 from zarathustra.chain.nodes.rpc import HttpRpc
@@ -53,7 +54,7 @@ class Scene:
     tickets: TicketFolder
 
     async def prepare(self) -> Ticket:
-        return await prepare_entry(self.author, self.tickets, self.project_id, load_artefacts().parameters, force=True)
+        return await prepare_entry(self.author, self.tickets, self.project_id, load_artefacts().parameters, **UNTRIED)
 
 
 @pytest_asyncio.fixture
@@ -111,7 +112,7 @@ async def test_sponsor_can_pay_for_more_pending_submissions_than_other_accounts(
     async def enter(number: int) -> SubmissionIndex:
         key = EcdsaSecretKey.from_int(0xBEEF + number)
         client = open_account(scene.market, key)
-        ticket = await prepare_entry(client, scene.tickets, scene.project_id, load_artefacts().parameters, force=True)
+        ticket = await prepare_entry(client, scene.tickets, scene.project_id, load_artefacts().parameters, **UNTRIED)
         return await pay_entry(scene.payer, sign_entry(key, ticket, scene.payer.address))
 
     for number in range(limits.max_pending_per_account):

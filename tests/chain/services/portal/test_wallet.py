@@ -45,6 +45,7 @@ from zarathustra.store.unixfs import compute_cid
 pytest_plugins = ["tests.kit.chain.anvil_fixture"]
 
 MODEL = build_random_parameters(load_artefacts().architecture, seed=7)
+ACCEPT_PLAIN = "Accept unsealed-model"
 PROJECT = ProjectId(1)
 LINEAR = replace(TERMS, reward_rule=RewardRule.LINEAR, reward_rate=Wei(ETHER // IMPROVED.gain_lower_bound))
 
@@ -67,7 +68,7 @@ class Scene:
     async def queue(self) -> None:
         """Pay the bond for a submission that queues behind another, and go to the account page."""
         await self.user.submit(MODEL)
-        await self.user.finish("Pay the bond", result="waiting for its turn, with 1 ahead")
+        await self.user.finish(ACCEPT_PLAIN, "Pay the bond", result="waiting for its turn, with 1 ahead")
         await self.user.open_todo("waiting for its turn")
 
     def read_ticket(self):
@@ -118,12 +119,15 @@ async def scene(market: TestMarket, anvil: Anvil, tmp_path: Path) -> AsyncIterat
         yield opened
 
 
-async def test_project_with_enough_attempts_to_leak_the_model_gets_no_bond(market, anvil, tmp_path):
-    terms = replace(LINE_TERMS, max_attempts=20)
-    async with open_scene(market, anvil, tmp_path, terms, artefacts=build_artefacts()) as scene:
+async def test_model_that_fits_in_the_scores_gets_no_bond_until_that_is_accepted(market, anvil, tmp_path):
+    async with open_scene(market, anvil, tmp_path, LINE_TERMS, artefacts=build_artefacts()) as scene:
         await scene.user.submit(build_model(0.5))
-        await scene.user.finish(result="its evaluator could leak")
+        await scene.user.is_told("could leak it through the public scores")
+        await scene.user.confirm("Cancel")
         assert not await market.reader.fetch_indexes_of(PROJECT, scene.client.address)
+
+        await scene.user.submit(build_model(0.5))
+        await scene.user.finish("Accept model-fits-in-scores", "Pay the bond", "Offer the entry", result="is offered")
 
 
 async def test_sealed_model_misses_below_its_price_and_becomes_public_only_when_it_wins(
@@ -220,7 +224,7 @@ async def test_better_model_is_revealed_once_and_its_reward_withdrawn(scene: Sce
     await user.is_told("zarathustra submission dry-run 1")
     await user.inspect("You lose the whole bond if")
     assert not user.wallet.sent
-    await user.finish("Pay the bond", "Reveal the entry", result="Submission 1 is revealed")
+    await user.finish(ACCEPT_PLAIN, "Pay the bond", "Reveal the entry", result="Submission 1 is revealed")
     assert await scene.market.artefacts.fetch(compute_cid(MODEL), max_bytes=len(MODEL)) == MODEL
 
     await scene.market.certify(IMPROVED)
@@ -336,7 +340,7 @@ async def test_account_page_forfeits_an_overtaken_submission_for_one_fee(scene: 
 async def test_account_page_expires_an_unanswered_task_and_prepays_another(scene: Scene) -> None:
     user, market = scene.user, scene.market
     await user.submit(MODEL)
-    await user.finish("Pay the bond", "Reveal the entry", result="Submission 1 is revealed")
+    await user.finish(ACCEPT_PLAIN, "Pay the bond", "Reveal the entry", result="Submission 1 is revealed")
     await market.open_task()
     await mine(market.rpc, 2 * TERMS.max_attempts * TERMS.attempt_blocks)
     await user.open_todo("The evaluation of submission 1 timed out")
@@ -359,7 +363,7 @@ async def test_exhausted_pool_refunds_the_bond_and_accepts_no_new_one(
         user = scene.user
         await scene.enter_rival()
         await user.submit(MODEL)
-        await user.finish("Pay the bond", result="waiting for its turn")
+        await user.finish(ACCEPT_PLAIN, "Pay the bond", result="waiting for its turn")
         await market.certify(IMPROVED)
         await user.submit(build_random_parameters(load_artefacts().architecture, seed=8))
         await user.finish(result="the pool cannot pay another reward")
@@ -377,7 +381,7 @@ async def test_waiting_dialog_reports_a_cancellation_by_a_keeper(
     async with open_scene(market, anvil, tmp_path, replace(TERMS, pool=TERMS.max_reward)) as scene:
         await scene.enter_rival()
         await scene.user.submit(MODEL)
-        await scene.user.confirm("Pay the bond")
+        await scene.user.confirm(ACCEPT_PLAIN, "Pay the bond")
         await scene.user.is_told("waiting for its turn")
         async with scene.user.wallet.lock:  # or the page might offer to cancel before the keeper does
             await market.certify(IMPROVED)

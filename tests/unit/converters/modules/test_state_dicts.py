@@ -12,6 +12,7 @@ from tests.kit.research_modules import MODULES, Net, mlp
 from zarathustra import Invalid, build_module, encode_model, load_predictor, save_parameters, to_torch
 from zarathustra.converters.modules import convert_module, load_weights
 from zarathustra.converters.modules.loading import load_into
+from zarathustra.core.findings import parse_accept
 from zarathustra.files.weights import encode_weights, fit_submission
 from zarathustra.formats.architecture import parse_architecture
 from zarathustra.formats.tensor_file import add_metadata
@@ -121,17 +122,19 @@ def test_another_class_is_refused_and_stays_unchanged(name, part, message):
 
 
 @pytest.mark.filterwarnings("error:the module has")
-def test_class_with_another_activation_is_refused_and_stays_unchanged_unless_it_is_forced():
+def test_class_with_another_activation_is_refused_and_stays_unchanged_unless_that_is_accepted():
     module = MODULES[REGRESSOR](seed=1)[0]
     module.net[1] = nn.ReLU()
     before = deepcopy(module.train().state_dict())
 
-    with pytest.raises(Invalid, match=r"returns other outputs.*force=True"):
+    with pytest.raises(Invalid, match=r"returns other outputs.*other-function"):
         load_into(module, *convert(REGRESSOR))
 
     torch.testing.assert_close(module.state_dict(), before, rtol=0, atol=0)
     assert module.training
-    assert encode(REGRESSOR, load_into(module, *convert(REGRESSOR), force=True)) == convert(REGRESSOR)[1]
+    with pytest.warns(UserWarning, match="returns other outputs"):
+        load_into(module, *convert(REGRESSOR), accepted=parse_accept(["other-function"]))
+    assert encode(REGRESSOR, module) == convert(REGRESSOR)[1]
 
 
 @pytest.mark.filterwarnings("error:the module has")

@@ -68,7 +68,7 @@ def test_edited_table_is_refused_until_a_pipeline_makes_the_edits(folder: Path, 
 def test_array_with_columns_in_another_order_is_refused_unless_forced(folder: Path) -> None:
     rows, y = read(folder)
     model = build_trees().fit(x := encode(rows).to_numpy()[:, [1, 0, 2, 3, 4]], y)
-    with pytest.raises(Invalid, match=r"'area', 'age' than.*project's order.*force"):
+    with pytest.raises(Invalid, match=r"'area', 'age' than.*project's order.*edited-table"):
         OpenFolder(folder).save(model, fitted_on=x)
     with pytest.warns(UserWarning, match="edit") as caught:
         assert OpenFolder(folder).save(model, "forced", fitted_on=x, force=True).exists()
@@ -121,7 +121,8 @@ def test_sign_of_an_edit_requires_the_table(folder: Path, build: Any, edits: dic
     model = build().fit(encode(rows)[["area", "age", "state"]].assign(**edits), y)
     with pytest.raises(Invalid, match=f"{message}.*fitted_on"):
         OpenFolder(folder).save(model)
-    assert OpenFolder(folder).save(model, "forced", force=True).exists()
+    with pytest.warns(UserWarning, match=r"\[suspected-edit\]"):
+        assert OpenFolder(folder).save(model, "forced", force=True).exists()
 
 
 @pytest.mark.filterwarnings("error::UserWarning")

@@ -92,7 +92,7 @@ def test_save_prints_the_training_score_beside_the_baseline_and_a_constant(pull:
 )
 def test_useless_or_misread_model_is_stopped_with_its_cause(pull: Any, name: str, build: Any, message: str) -> None:
     project, rows, y, folder = pull(name)
-    with pytest.raises(Invalid, match=f"{message}.*training rows.*--force"):
+    with pytest.raises(Invalid, match=f"(?s){message}.*--accept"):
         project.save(build(rows, y), "stopped")
     assert not (folder / "stopped").exists()
 
@@ -105,10 +105,10 @@ def test_model_that_expects_minus_one_for_a_missing_category_is_stopped(pull: An
         project.save(import_model(model, build_project([Input("x", (2,), False)])))
 
 
-def test_force_saves_a_stopped_model_and_still_names_its_problem(pull: Any, capsys: Any) -> None:
+def test_force_saves_a_stopped_model_and_still_names_its_problem(pull: Any) -> None:
     project, rows, y, _ = pull("churn")
-    assert project.save(LogisticRegression().fit(rows, y == "churn"), force=True).exists()
-    assert "warning: the model would reach log loss" in capsys.readouterr().err
+    with pytest.warns(UserWarning, match=r"would reach log loss.*\[misread-model\]"):
+        assert project.save(LogisticRegression().fit(rows, y == "churn"), force=True).exists()
 
 
 @pytest.mark.parametrize("name", ["churn", "size"])

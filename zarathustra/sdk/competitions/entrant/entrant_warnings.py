@@ -1,7 +1,7 @@
 """Finds the problems that an entrant can still fix: weak rules, too little money, and tickets on another machine."""
 
 import asyncio
-from collections.abc import Collection, Sequence
+from collections.abc import Collection, Iterator, Sequence
 from typing import Final
 
 from zarathustra.chain.contracts import COIN
@@ -13,6 +13,7 @@ from zarathustra.chain.tokens import fetch_token_balance
 from zarathustra.core import gas_costs
 from zarathustra.core.competition import BOND_DIVISOR, Phase, Stage
 from zarathustra.core.errors import Invalid, Retry
+from zarathustra.core.findings import Finding, Rule
 from zarathustra.core.formatting.amounts import ETH
 from zarathustra.core.formatting.competitions import describe_keeper
 from zarathustra.core.formatting.turns import RESTORE_TICKET
@@ -26,21 +27,27 @@ from zarathustra.sdk.competitions.entrant.positions import Entries, Position, fe
 from zarathustra.sdk.competitions.entrant.relayer_views import fetch_views
 from zarathustra.sdk.network.client import Reader
 from zarathustra.sdk.projects.listing import fetch_metadata
-from zarathustra.sdk.projects.objections import Objection
 from zarathustra.sdk.projects.scoring import UNKNOWN_MEASURE, fetch_measure
 from zarathustra.sdk.submissions.retrying import Notify, build_warning
 from zarathustra.sdk.submissions.tickets import TicketFolder
 
 PROJECTS_AT_ONCE: Final = 20  # anybody can create projects, and requests for all of them could flood the node
 BEFORE_CLAIMS_CLOSE: Final = frozenset({Phase.REGISTRATION, Phase.AWAITING_TEST_SET, Phase.CHECKING, Phase.CLAIMS})
+NO_GUARANTEE: Final = (
+    "No part of the prize is guaranteed, and the host can call the competition off until it releases the test set."
+)
+NEEDS_PROOF: Final = (
+    "The guaranteed part is paid only for a statistically proven gain, so an entry that beats the baseline can earn "
+    "nothing."
+)
 _MOVE: Final = "Run `zarathustra submission resume` where the ticket is, or name its folder with --tickets."
 _RESTORE: Final = "Submit the same file here to restore it, even after the deadline."
 
 
-async def fetch_weak_rules(reader: Reader, project_id: ProjectId) -> list[str]:
-    """Return a sentence for each rule of a competition that protects entrants less than the current defaults do.
+async def fetch_weak_rules(reader: Reader, project_id: ProjectId) -> list[Finding]:
+    """Return a finding for each rule of a competition that protects entrants less than the current defaults do.
 
-    An `Objection` is a rule under which a true claim can lose its bond, or which makes the guarantee worthless.
+    An objection is a rule under which a true claim can lose its bond, or which makes the guarantee worthless.
     """
     competition = await reader.holdout.fetch_competition(project_id)
     project = await reader.market.fetch_stored_project(project_id)
@@ -48,32 +55,39 @@ async def fetch_weak_rules(reader: Reader, project_id: ProjectId) -> list[str]:
         return []
     has_guarantees = reader.deployment.get_release(project_id).has_guarantees
     guaranteed = competition.details.guaranteed
-    rules: dict[str, bool] = {
-        Objection(UNPROTECTED_MARKET): not has_guarantees,
-        "No part of the prize is guaranteed, and the host can call the competition off until it releases the test "
-        "set.": has_guarantees and not guaranteed,
-        Objection(
-            "The guaranteed part of the prize is smaller than the bond. The winner may earn no more than that part, "
-            "and the host loses no more by withholding the test set."
-        ): 0 < guaranteed < project.bond,
-        "The guaranteed part is paid only for a statistically proven gain, so an entry that beats the baseline can "
-        "earn nothing.": guaranteed > 0 and await _has_margin(reader, project_id),
-        Objection("The bond is larger than the whole prize, and `resume` stakes it for you."): project.bond
-        > project.max_reward,
-        Objection("The test set is not sealed, so the host can still choose it."): not any(competition.seal),
-        "The bond is less than a twentieth of the prize, so false claims that delay yours are cheap.": (
-            project.bond < project.max_reward // BOND_DIVISOR
-        ),
-        f"A verdict needs more than {project.quorum_bps / 100:g} % of the operators' stake, so a few operators can "
-        "block it.": project.quorum_bps > MIN_QUORUM_BPS,
-    }
-    found = [text for text, applies in rules.items() if applies]
+    found = []
+    if not has_guarantees:
+        found.append(Finding(Rule.UNPROTECTED_MARKET, UNPROTECTED_MARKET))
+    elif not guaranteed:
+        found.append(Finding(Rule.NO_GUARANTEE, NO_GUARANTEE))
+    if guaranteed and await _has_margin(reader, project_id):
+        found.append(Finding(Rule.GUARANTEE_NEEDS_PROOF, NEEDS_PROOF))
+    if not any(competition.seal):
+        found.append(Finding(Rule.UNSEALED_TEST_SET, "The test set is not sealed, so the host can still choose it."))
+    found += _check_stakes(project, guaranteed)
     metadata = await fetch_metadata(reader, project_id, await reader.market.fetch_project(project_id))
     if metadata and metadata.released_by:
-        found.append(describe_keeper(metadata.released_by))
+        found.append(Finding(Rule.TEST_SET_KEEPER, describe_keeper(metadata.released_by)))
     if not competition.has_check:
-        found.append(Objection(await describe_unchecked_sequence(reader.rpc, project)))
+        found.append(Finding(Rule.UNCHECKED_TEST_SET, await describe_unchecked_sequence(reader.rpc, project)))
     return found
+
+
+def _check_stakes(project: StoredProject, guaranteed: Wei) -> Iterator[Finding]:
+    if 0 < guaranteed < project.bond:
+        yield Finding(
+            Rule.GUARANTEE_BELOW_BOND,
+            "The guaranteed part of the prize is smaller than the bond. The winner may earn no more than that part, "
+            "and the host loses no more by withholding the test set.",
+        )
+    if project.bond > project.max_reward:
+        yield Finding(Rule.BOND_ABOVE_PRIZE, "The bond is larger than the whole prize, and `resume` stakes it for you.")
+    if project.bond < project.max_reward // BOND_DIVISOR:
+        why = "The bond is less than a twentieth of the prize, so false claims that delay yours are cheap."
+        yield Finding(Rule.CHEAP_FALSE_CLAIMS, why)
+    if project.quorum_bps > MIN_QUORUM_BPS:
+        needed = f"{project.quorum_bps / 100:g} % of the operators' stake"
+        yield Finding(Rule.HIGH_QUORUM, f"A verdict needs more than {needed}, so a few operators can block it.")
 
 
 async def _has_margin(reader: Reader, project_id: ProjectId) -> bool:

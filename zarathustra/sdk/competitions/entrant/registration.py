@@ -11,6 +11,7 @@ from zarathustra.chain.deployments.addresses import format_address
 from zarathustra.core.competition import Competition, Phase
 from zarathustra.core.competition.rulesets import get_ruleset
 from zarathustra.core.errors import Invalid, ZarathustraError
+from zarathustra.core.findings import Accepted, Finding, decide_and_warn, is_stopping, parse_accept
 from zarathustra.core.formatting.dates import format_date
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import ZERO32, ZERO_ADDRESS, Address, Cid, ProjectId
@@ -36,7 +37,6 @@ from zarathustra.sdk.network.client import Client, Reader
 from zarathustra.sdk.network.relayers import list_relayers_of
 from zarathustra.sdk.projects.download import fetch_spec
 from zarathustra.sdk.projects.listing import fetch_published_metadata
-from zarathustra.sdk.projects.objections import Objection, Objector
 from zarathustra.sdk.projects.scoring import fetch_measure
 from zarathustra.sdk.projects.uploads import require_operator_uploads, validate_upload
 from zarathustra.sdk.submissions.contributor import create_entry_ticket, find_open_tickets, fit_to_project
@@ -73,7 +73,8 @@ class EntryOptions:
     possible, one relayer gets the model as it is, unless `must_encrypt` is set. Later entries keep that wallet.
     Without a wallet they get it too, payable to the account, unless `is_free` is False or the host runs one of them.
 
-    `force` accepts a competition whose rules can cost a true claim its bond, or make the guarantee worthless.
+    `findings` are those of the model's conversion. They stop the entry together with the competition's weak rules,
+    unless they are `accepted`.
     """
 
     is_free: bool | None = None
@@ -84,7 +85,8 @@ class EntryOptions:
     contact: str | None = None
     note: str = ""
     join_code: str | None = field(default=None, repr=False)
-    force: bool = False
+    accepted: Accepted = frozenset()
+    findings: tuple[Finding, ...] = ()
 
     def __post_init__(self) -> None:
         if self.pay_to is not None and not self.must_encrypt and self.is_free is False:
@@ -164,6 +166,8 @@ async def enter_competition(
     steps = _EntrySteps(client, tickets, project_id, competition, options, notify)
 
     await steps.validate_options()
+    if any(is_stopping(finding, options.accepted) for finding in options.findings):
+        await _review(client.reader, project_id, options, notify)  # refuse before the options are saved
     async with steps.explain_wallet_on_error():
         await steps.save_options(compute_cid(model))
         ticket = await steps.register(model)
@@ -254,8 +258,8 @@ class _EntrySteps:
                 await self._prepare_upload(ticket)
             await self._registrar.register(ticket)
 
-        force = self._options.force
-        ticket = await _register(self._client, self._tickets, self._project_id, model, send, self._notify, force=force)
+        options = self._options
+        ticket = await _register(self._client, self._tickets, self._project_id, model, send, self._notify, options)
         if self._is_open:
             await self._registrar.register_copies(ticket)
         return ticket
@@ -493,7 +497,8 @@ async def register(
     """
     parameters = await fit_to_project(client.reader, project_id, parameters)
     send = Registrar(client, tickets, project_id, notify).register
-    return await _register(client, tickets, project_id, parameters, send, notify, force=True)
+    options = EntryOptions(accepted=parse_accept(force=True))
+    return await _register(client, tickets, project_id, parameters, send, notify, options)
 
 
 async def _register(
@@ -503,8 +508,7 @@ async def _register(
     parameters: bytes,
     send: Callable[[Ticket], Awaitable[None]],
     notify: Notify,
-    *,
-    force: bool,
+    options: EntryOptions,
 ) -> Ticket:
     cid, competition = compute_cid(parameters), await client.reader.holdout.fetch_competition(project_id)
     # A choice that is still queued can take a registered entry's slot.
@@ -521,7 +525,7 @@ async def _register(
         if not may_lose_slot:
             return known[0][1]
     await _validate_registration(client.reader, project_id, len(parameters))
-    await _review_rules(client.reader, project_id, Objector(lambda text: notify(build_warning(text)), force))
+    await _review(client.reader, project_id, options, notify)
     if may_lose_slot:  # before the ticket exists, because `resume` would take it for one that was replaced
         await replace_pending(client, tickets, project_id, notify, (known[0][1] if known else derived).commitment)
     if is_new := not known:
@@ -536,13 +540,9 @@ async def _register(
     return ticket
 
 
-async def _review_rules(reader: Reader, project_id: ProjectId, objector: Objector) -> None:
-    rules = await fetch_weak_rules(reader, project_id)
-    for rule in rules:
-        if not isinstance(rule, Objection):
-            objector.warn(rule)
-    if objections := [rule for rule in rules if isinstance(rule, Objection)]:
-        objector.object_to(Reason.BAD_TERMS, " ".join(objections))
+async def _review(reader: Reader, project_id: ProjectId, options: EntryOptions, notify: Notify) -> None:
+    findings = [*options.findings, *await fetch_weak_rules(reader, project_id)]
+    decide_and_warn(findings, options.accepted, lambda text: notify(build_warning(text)))
 
 
 def _restore_file(tickets: TicketFolder, ticket: Ticket, parameters: bytes) -> None:

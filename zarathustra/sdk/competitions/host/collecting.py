@@ -5,6 +5,7 @@ from dataclasses import dataclass, field
 
 from zarathustra.core.competition import Competition
 from zarathustra.core.errors import Invalid
+from zarathustra.core.findings import parse_accept
 from zarathustra.core.outcomes import Code
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Address, ProjectId
@@ -52,7 +53,7 @@ class Collector:
         """Return the entry that `submit` would make of a file, a table or a model. Bytes are an entry already."""
         if isinstance(work, bytes):
             return work
-        return (await convert_model(self.client.reader, self.project_id, work, force=True))[0]
+        return (await convert_model(self.client.reader, self.project_id, work, accepted=parse_accept(force=True)))[0]
 
     async def score(self, entry: bytes) -> float:
         """Return an entry's test score, in the metric's unit and never clipped. Raises Invalid if it has none."""

@@ -50,6 +50,11 @@ MODELS: Final = {
         *("config.json", "model.safetensors", "tokenizer.json", "tokenizer_config.json"),
         *("generation_config.json", "special_tokens_map.json", "README.md"),
     ),
+    "HuggingFaceTB/SmolLM2-360M-Instruct": (
+        "a10cc1512eabd3dde888204e902eca88bddb4951",
+        *("config.json", "model.safetensors", "tokenizer.json", "tokenizer_config.json"),
+        *("generation_config.json", "special_tokens_map.json", "README.md"),
+    ),
 }
 
 

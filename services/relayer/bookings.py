@@ -32,13 +32,15 @@ SHORT_QUEUE_SECONDS: Final = 300
 BASELINE_WAIT_SECONDS: Final = 5.0
 ENGINES_WAIT_SECONDS: Final = 5.0
 
-FetchEngines = Callable[[], Awaitable[frozenset[str]]]
+FetchNames = Callable[[], Awaitable[frozenset[str]]]
 
 
 class Bookings:
     """The seconds of scoring that each competition has been promised."""
 
-    def __init__(self, context: Context, fetch_engines: FetchEngines | None = None) -> None:
+    def __init__(
+        self, context: Context, fetch_engines: FetchNames | None = None, fetch_bases: FetchNames | None = None
+    ) -> None:
         self.capacity = int(context.settings.scoring_hours * 3_600)
         self._chain = context.chain
         self._tables = context.tables
@@ -46,6 +48,8 @@ class Bookings:
         self._downloads = asyncio.Semaphore(2)
         self._fetch_engines = fetch_engines
         self._engines: frozenset[str] | None = None
+        self._fetch_bases = fetch_bases
+        self._bases: frozenset[str] | None = None
 
     async def require_engine(self, name: str) -> None:
         """Raise Invalid(RELAYER_DECLINED) if the evaluator lacks an opt-in engine, as far as it has told us."""
@@ -56,6 +60,15 @@ class Bookings:
             self._engines = await asyncio.wait_for(self._fetch_engines(), ENGINES_WAIT_SECONDS)
         if self._engines is not None and name not in self._engines:
             raise decline("the relayer's evaluator lacks this competition's engine; large models need LARGE=true there")
+
+    async def require_base(self, name: str) -> None:
+        """Raise Invalid(RELAYER_DECLINED) if the evaluator lacks a pinned base, as far as it has told us."""
+        if self._fetch_bases is None or not name:
+            return
+        with suppress(TimeoutError, ZarathustraError):
+            self._bases = await asyncio.wait_for(self._fetch_bases(), ENGINES_WAIT_SECONDS)
+        if self._bases is not None and name not in self._bases:
+            raise decline("the relayer's evaluator lacks this competition's base model, which needs BASES there")
 
     def list_booked(self) -> dict[ProjectId, int]:
         """Return each running competition's seconds: those of its early models, or what its owner paid for if more."""

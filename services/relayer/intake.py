@@ -195,7 +195,8 @@ class Intake:
 
     async def _admit(self, snapshot: Snapshot, model: Model) -> AnyArchitecture:
         """Return the project's architecture. Raises Invalid unless the relayer can see this entry through."""
-        architecture = require_exact(await self._chain.fetch_spec(snapshot))
+        spec = await self._chain.fetch_spec(snapshot)
+        architecture = require_exact(spec)
         if any(claim.bond and model.is_entry_of(claim) for claim in self._context.list_own_claims(snapshot).values()):
             return architecture  # the relayer has lost its disk, and needs the model for the reveal
         if snapshot.phase not in ACCEPTING:
@@ -204,6 +205,7 @@ class Intake:
             raise decline(objection)
         if snapshot.has_prize:  # the host of a class can grade without our evaluator
             await self._bookings.require_engine(architecture.engine)
+            await self._bookings.require_base(spec.pinned_base.name if spec.pinned_base else "")
         self._validate_limits(model)
         await self._require_entry(snapshot, model)
         # After the release, the entry's status shows either obstacle at once, and the relayer keeps trying.

@@ -40,6 +40,7 @@ class Payments:
         funds = await wallet.fetch_funds()
         if request.workload and request.prize:
             await self._bookings.require_engine(request.workload.engine)
+            await self._bookings.require_base(request.workload.base_model)
             request = self._cut_to_free_time(funds.schedule, request)
         needs = self._estimate(funds.schedule, request)
         if objection := await self._find_objection(request, needs):

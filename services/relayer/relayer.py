@@ -8,7 +8,7 @@ from typing import Final
 from services.relayer.announcements import Announcements
 from services.relayer.board_rows import BoardRows
 from services.relayer.bonds import Bonds
-from services.relayer.bookings import Bookings, FetchEngines
+from services.relayer.bookings import Bookings, FetchNames
 from services.relayer.collection import EntryCollection
 from services.relayer.competitions import Snapshot
 from services.relayer.context import Context
@@ -62,11 +62,12 @@ class Relayer:
         upload_test_set: UploadTestSet | None,
         webhooks: HttpClient,
         send_mail: SendMail | None,
-        fetch_engines: FetchEngines | None = None,
+        fetch_engines: FetchNames | None = None,
+        fetch_bases: FetchNames | None = None,
     ) -> None:
         self.context = context
         self.bonds = Bonds(context)
-        self.bookings = Bookings(context, fetch_engines)
+        self.bookings = Bookings(context, fetch_engines, fetch_bases)
         self.payments = Payments(context, self.bonds, self.bookings)
         self.models = context.tables.models
         self.counting = Counting(context, self.models)

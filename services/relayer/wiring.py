@@ -8,7 +8,7 @@ from ipaddress import ip_network
 from typing import Final
 from urllib.parse import quote
 
-from services.relayer.bookings import FetchEngines
+from services.relayer.bookings import FetchNames
 from services.relayer.competitions import Competitions
 from services.relayer.context import Context
 from services.relayer.database import Database
@@ -63,7 +63,8 @@ class Clients:
     upload: Upload
     send_mail: SendMail | None = None
     upload_test_set: UploadTestSet | None = None
-    fetch_engines: FetchEngines | None = None
+    fetch_engines: FetchNames | None = None
+    fetch_bases: FetchNames | None = None
 
 
 async def start(settings: Settings, runtime: Runtime) -> None:
@@ -87,6 +88,7 @@ async def start(settings: Settings, runtime: Runtime) -> None:
             send_mail,
             partial(upload_test_set, pool, settings),
             evaluator.fetch_engines,
+            evaluator.fetch_bases,
         )
         relayer = await enter(open_relayer(settings, runtime, rpc, record.deployment, key, clients))
         # Without the evaluator, the relayer can still register entries and keep its leaderboards.
@@ -136,6 +138,7 @@ async def open_relayer(
                 webhooks=webhooks,
                 send_mail=clients.send_mail,
                 fetch_engines=clients.fetch_engines,
+                fetch_bases=clients.fetch_bases,
             )
 
 

@@ -11,7 +11,7 @@ from typing import Any
 import numpy as np
 from safetensors.numpy import save
 
-from services.relayer.bookings import FetchEngines
+from services.relayer.bookings import FetchNames
 from services.relayer.handlers import Api, build_middleware
 from services.relayer.relayer import Relayer
 from services.relayer.settings import Settings
@@ -123,7 +123,8 @@ async def run_relayer(
     rpc: Rpc | None = None,
     evaluator: Evaluate = evaluate,
     send_mail: SendMail | None = None,
-    fetch_engines: FetchEngines | None = None,
+    fetch_engines: FetchNames | None = None,
+    fetch_bases: FetchNames | None = None,
     **changes: Any,
 ) -> AsyncIterator[RunningRelayer]:
     """Start a funded relayer with these changes to its settings. A second start finds the first one's database.
@@ -140,7 +141,7 @@ async def run_relayer(
 
     settings_with_uploads = replace(settings, upload_url=contest.upload_url, peer_networks=("127.0.0.0/8",))
     release = partial(upload_test_set, None, settings_with_uploads)
-    clients = Clients(market.artefacts, evaluator, upload, send_mail, release, fetch_engines)
+    clients = Clients(market.artefacts, evaluator, upload, send_mail, release, fetch_engines, fetch_bases)
     async with open_relayer(settings, runtime, rpc or market.rpc, market.deployment, key, clients) as relayer:
         routes, middlewares = Api(relayer).build_routes(), [build_middleware(relayer)]
         app = build_app(runtime.health, runtime.metrics, routes, middlewares=middlewares)

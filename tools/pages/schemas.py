@@ -152,8 +152,9 @@ def build_language_architecture() -> Schema:
         "rank": _whole(1, language_model.MAX_RANK) | {"description": "the highest rank of an adapter"},
         "max_work": _whole(1, language_model.MAX_WORK) | {"description": "the most work to score one model"},
     }
+    optional = {"max_length": _whole(1, 2**24) | {"description": "in a competition, the most tokens in a chat"}}
     summary = "A pinned language model. Submissions are LoRA adapters."
-    return _document(language_model.ARCHITECTURE_6, summary, properties, required=tuple(properties))
+    return _document(language_model.ARCHITECTURE_6, summary, properties | optional, required=tuple(properties))
 
 
 def build_module_architecture() -> Schema:

@@ -8,7 +8,7 @@ Sections = Mapping[str, str]  # each heading with its names, separated by spaces
 COMMANDS: Final[Mapping[str, Sections]] = {
     "": {
         "Publish and enter projects": "project submission verify",
-        "Set up this machine": "account config network completion",
+        "Set up this machine": "account config network base completion",
         "Run a network": "devnet operator run topics admin",
         "Investigate a failure": "reason dead-letters",
     },
@@ -86,7 +86,7 @@ OPTIONS: Final[Mapping[str, Sections]] = {
         "--differs-from-training",
         "A competition for your PyTorch model": (
             "--test --validation --loss --call --class-name --labels --ignore-index --ordered --unproven --hosted-at "
-            "--force"
+            "--rank --force"
         ),
         "A competition or a class from your data": "--data --target --deadline --invited --entries --after",
         "Prize": "--prize --guaranteed --full-gain",

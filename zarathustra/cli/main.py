@@ -25,7 +25,7 @@ PLACES: Final[Mapping[str, tuple[str, str]]] = MappingProxyType(
             "administrator.admin",
             "Deploy and administer the contracts: admission of operators, parameters, pausing and disputes.",
         ),
-        "base": ("operator.base", "Download, verify and list the base models of language-model projects."),
+        "base": ("operator.base", "Download, verify and list the pretrained bases that LoRA projects build on."),
         "completion": ("reader.completion", "Print the tab-completion script for SHELL."),
         "config": ("reader.config", "Manage profiles, each of which saves a network and a key."),
         "dead-letters": (

@@ -32,7 +32,6 @@ from math import prod
 
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
-from zarathustra.formats.chat_rows import LOSS, MASK, TOKENS
 from zarathustra.formats.engines import (
     CPU,
     CUDA,
@@ -45,7 +44,7 @@ from zarathustra.formats.engines import (
     EngineSpec,
     find_engine,
 )
-from zarathustra.formats.language_model import ARCHITECTURE_6, PinnedModel, parse_pinned_model
+from zarathustra.formats.language_model import ARCHITECTURE_6, LOSS, MASK, TOKENS, PinnedModel, parse_pinned_model
 from zarathustra.formats.limits import MAX_ARCHITECTURE_BYTES
 from zarathustra.formats.module_state import BUFFER, BatchType, StateTensor, parse_batch_types, parse_state
 from zarathustra.formats.nodes import (

@@ -28,6 +28,10 @@ ARCHITECTURE_6: Final = "architecture/6"
 MAX_RANK: Final = 256
 MAX_WORK: Final = 10**16  # each network sets its own, lower budget
 MAX_ADAPTER_WEIGHTS: Final = (STANDARD_MODEL_BYTES - 2**20) // 4  # in float32, beside the file's header
+# The inputs and the output in a competition.
+TOKENS: Final = "input_ids"
+MASK: Final = "loss_mask"
+LOSS: Final = "loss"
 
 
 @dataclass(frozen=True)

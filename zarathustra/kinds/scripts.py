@@ -33,10 +33,12 @@ def write_owner_script(architecture: bytes, evaluator: bytes, preprocessing: byt
     """Generate the training script for an unpublished project, whose baseline is `initial.safetensors`."""
     spec = ProjectSpec(architecture=architecture, evaluator=evaluator, preprocessing=preprocessing)
     script = _choose_script(spec, "initial.safetensors")
-    then = (
+    then: tuple[str, ...] = (
         f"mv {MODEL} initial.safetensors    # if it is better: submissions then have to beat it",
         "zarathustra project check .",
     )
+    if spec.pinned_model:
+        then = ("# create the project again with the trained peft model, which submissions then have to beat",)
     return b"" if script is None else build_script("this project", script, then)
 
 

@@ -17,13 +17,14 @@ SLOW_SECONDS: Final = 4.0
 class Workload:
     """An entry's engine, its work on the whole test set, and upper bounds of the files that it needs.
 
-    `test_set_bytes` is 0 up to 64 MiB.
+    `test_set_bytes` is 0 up to 64 MiB. `base_model` is the name of a pinned base, which the evaluator must hold.
     """
 
     engine: str
     work: int
     base_bytes: int = 0
     test_set_bytes: int = 0
+    base_model: str = ""
 
     @classmethod
     def of(cls, spec: ProjectSpec) -> Self | None:
@@ -34,7 +35,8 @@ class Workload:
         base_bytes = compute_max_base_bytes(architecture) if spec.has_own_module else 0
         holdout = spec.holdout
         test_set_bytes = holdout.max_bytes if holdout and holdout.is_large else 0
-        return cls(architecture.engine, compute_holdout_work(architecture, spec.evaluator), base_bytes, test_set_bytes)
+        work, base_model = compute_holdout_work(architecture, spec.evaluator), spec.pinned_base
+        return cls(architecture.engine, work, base_bytes, test_set_bytes, base_model.name if base_model else "")
 
     @property
     def is_slow(self) -> bool:

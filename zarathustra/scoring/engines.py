@@ -13,6 +13,7 @@ from zarathustra.formats.parameters import Tensors
 from zarathustra.legacy.exact_engine.graph import Graph as ExactGraph
 from zarathustra.scoring.float32.graph import Graph as Float32Graph
 from zarathustra.scoring.float32.reference import Array
+from zarathustra.scoring.language.chats import ChatGraph
 from zarathustra.scoring.next_token import (
     Columns,
     average_losses,
@@ -21,7 +22,7 @@ from zarathustra.scoring.next_token import (
     find_vocabulary,
 )
 
-Graph: TypeAlias = Float32Graph | ExactGraph
+Graph: TypeAlias = Float32Graph | ExactGraph | ChatGraph
 
 
 class BoundedGraph(Float32Graph):
@@ -38,6 +39,8 @@ def build_graph(architecture: Architecture, tensors: Tensors) -> Graph:
 
     Architectures that name a PyTorch engine (`cpu` or `cuda`) run on the `exact` engine instead.
     """
+    if architecture.language:
+        return ChatGraph(architecture.language, tensors)
     if architecture.output_bounds:
         return BoundedGraph(architecture, tensors)
     if architecture.engine_spec.is_legacy:

@@ -30,6 +30,10 @@ class StatusLine:
         self._step, self._detail = step, ""
         self._passes = 0
 
+    @property
+    def step(self) -> str:
+        return self._step
+
     def set_step(self, step: str) -> None:
         self._step, self._detail = step, ""
         self._passes = 0
@@ -101,6 +105,15 @@ def reporting_progress(step: str) -> Iterator[None]:
         is_over.set()
         thread.join()
         line.clear()
+
+
+@contextmanager
+def reporting_substep(step: str) -> Iterator[None]:
+    """Like `reporting_progress`, but an outer block gets its own step back afterwards."""
+    outer_step = line.step if (line := _ACTIVE.get()) else ""
+    with reporting_progress(step):
+        yield
+    report_step(outer_step)
 
 
 def report_step(step: str) -> None:

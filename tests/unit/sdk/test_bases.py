@@ -5,7 +5,6 @@ import shutil
 from dataclasses import replace
 from pathlib import Path
 
-import huggingface_hub
 import pytest
 from click.testing import CliRunner
 
@@ -47,7 +46,8 @@ def downloads(source: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> 
             shutil.copy(path, snapshot)
         return str(snapshot)
 
-    monkeypatch.setattr(huggingface_hub, "snapshot_download", download)
+    # Not imported at the top: the slow tests of a whole session need a later version, which they add to the path.
+    monkeypatch.setattr("huggingface_hub.snapshot_download", download)
     return requested
 
 

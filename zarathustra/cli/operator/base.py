@@ -4,6 +4,7 @@ from pathlib import Path
 
 import click
 
+from zarathustra.cli.help_layout import SectionedGroup
 from zarathustra.cli.output import echo_json, json_option
 from zarathustra.formats.pinned_base import PinnedBase, parse_base_names
 from zarathustra.scoring.bases import BaseFolder, get_base_folder
@@ -17,9 +18,9 @@ folder_option = click.option(
 )
 
 
-@click.group()
+@click.group(cls=SectionedGroup)
 def base() -> None:
-    """Download, verify and list the base models of language-model projects."""
+    """Download, verify and list the pretrained bases that LoRA projects build on."""
 
 
 @base.command()

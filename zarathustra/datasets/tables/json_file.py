@@ -16,14 +16,14 @@ from zarathustra.datasets.tables.table import MAX_CELLS, RawTable, Request, refu
 
 def read_json(content: bytes, request: Request) -> RawTable:
     """Read a table; fields of nested objects become columns `name.field`. Raises Invalid(BAD_DATA) with the line."""
-    documents = dict(_parse_documents(decode_unicode(content)))
+    documents = dict(parse_documents(decode_unicode(content)))
     values = list(documents.values())
     raw = read_mapping(_find_columns(values[0]) if len(values) == 1 else _transpose(values), request)
     lines = raw.lines if len(values) == 1 else np.array(list(documents))
     return replace(raw, lines=lines)
 
 
-def _parse_documents(text: str) -> Iterator[tuple[int, Any]]:
+def parse_documents(text: str) -> Iterator[tuple[int, Any]]:
     """Yield the one document of a JSON file, or each document of a JSON Lines file, with its line number."""
     number = 0
     try:

@@ -22,7 +22,8 @@ from zarathustra.core.errors import Invalid
 from zarathustra.core.limits import MAX_DATA_BYTES
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Cid
-from zarathustra.formats.architecture import Input
+from zarathustra.formats.architecture import Architecture, Input
+from zarathustra.formats.chat_rows import validate_chats
 from zarathustra.formats.evaluators.augmentation import Change, add_margin, parse_augmentations
 from zarathustra.formats.evaluators.numbers import MAX_BOUND, parse_integer
 from zarathustra.formats.evaluators.random_stream import Random
@@ -149,6 +150,8 @@ def load_data(data: DataSet, architecture: AnyArchitecture, raw: bytes) -> DataS
     for item in architecture.inputs:
         if item.is_integer and item.id in data.changes:
             _validate_indices(tensors[item.id], architecture, item)
+    if isinstance(architecture, Architecture) and architecture.language:
+        validate_chats(architecture.language, tensors)
     return replace(data, tensors=tensors)
 
 

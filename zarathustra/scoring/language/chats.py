@@ -7,8 +7,8 @@ from typing import Any
 import numpy as np
 from numpy.typing import NDArray
 
-from zarathustra.formats.chat_rows import ADAPTER, LOSS, MASK, TOKENS
-from zarathustra.formats.language_model import PinnedModel
+from zarathustra.formats.chat_rows import ADAPTER
+from zarathustra.formats.language_model import LOSS, MASK, TOKENS, PinnedModel
 from zarathustra.formats.parameters import Tensors
 from zarathustra.scoring.language.decoders import open_decoder
 

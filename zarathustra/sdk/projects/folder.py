@@ -54,7 +54,7 @@ def load_artefacts(folder: Path) -> Artefacts:
         folder / BASE, partial(read_base, architecture=architecture), architecture
     )
     saved = ProjectSpec(architecture=architecture, evaluator=_read_evaluator(folder))
-    is_compact = saved.has_own_module and saved.is_competition
+    is_compact = saved.has_own_model and saved.is_competition
     read_rows = partial(read_data_set, is_compact=is_compact, allows_int16=is_compact and _allows_int16(saved))
     data, evaluator = _read_referenced_file(folder / DATA, read_rows, saved.get_file("evaluator"))
     metadata = read_document(folder / METADATA, max_bytes=MAX_METADATA_BYTES)
@@ -64,7 +64,7 @@ def load_artefacts(folder: Path) -> Artefacts:
         metadata = link_preprocessing(metadata, compute_cid(preprocessing))
     attachments = {name: read_file(folder / name, max_bytes=MAX_PARAMETERS_BYTES) for name in spec.attachments}
     for name, limit in LINKED_FILES.items():
-        if spec.has_own_module and (folder / name).exists() and (content := read_file(folder / name, max_bytes=limit)):
+        if spec.has_own_model and (folder / name).exists() and (content := read_file(folder / name, max_bytes=limit)):
             attachments[name] = content
             metadata = set_link(metadata, name, IPFS + compute_cid(content))
     return Artefacts.from_spec(

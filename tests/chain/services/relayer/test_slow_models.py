@@ -133,3 +133,16 @@ async def test_missing_engine_is_not_sold_even_while_the_evaluator_is_down(conte
         for work, error in ((-1, "must be from 0"), (10**17, "has time to score 0")):
             with pytest.raises(Invalid, match=error):
                 await running.client.fetch_quote(replace(REQUEST, workload=Workload("float32", work)))
+
+
+async def test_competition_on_a_base_that_the_evaluator_lacks_is_not_sold(contest):
+    bases, request = set(), replace(REQUEST, workload=Workload("float32", 1, base_model=f"acme/tiny@{'c' * 40}"))
+
+    async def fetch_bases():
+        return frozenset(bases)
+
+    async with run_relayer(contest, fetch_bases=fetch_bases) as running:
+        with pytest.raises(Invalid, match="needs BASES"):
+            await running.client.fetch_quote(request)
+        bases.add(request.workload.base_model)
+        assert (await running.client.fetch_quote(request)).entrants == 100

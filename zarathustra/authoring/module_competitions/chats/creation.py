@@ -26,10 +26,9 @@ from zarathustra.drafting.baselines.validation import OWN, PseudoValues, Validat
 from zarathustra.drafting.options import Options
 from zarathustra.drafting.parts import Parts, describe_scoring
 from zarathustra.formats import metadata
-from zarathustra.formats.chat_rows import MASK, TOKENS
 from zarathustra.formats.evaluators.goals import MEAN
 from zarathustra.formats.evaluators.holdout import BLOCKS
-from zarathustra.formats.language_model import PinnedModel, encode_language_architecture
+from zarathustra.formats.language_model import MASK, TOKENS, PinnedModel, encode_language_architecture
 from zarathustra.formats.model_file import read_model
 from zarathustra.formats.source_checks import check_for_secret
 from zarathustra.formats.spec import ProjectSpec

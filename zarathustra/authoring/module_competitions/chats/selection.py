@@ -16,9 +16,9 @@ from zarathustra.core.reasons import Reason
 from zarathustra.datasets.data_file import DataFile
 from zarathustra.datasets.minimums import Minimums
 from zarathustra.files.arrays import EVALUATOR_9_DATA, encode_arrays
-from zarathustra.formats.chat_rows import MASK, TOKENS, compute_chat_work, find_max_length
+from zarathustra.formats.chat_rows import compute_chat_work, find_max_length
 from zarathustra.formats.evaluators.holdout import BLOCKS
-from zarathustra.formats.language_model import PinnedModel
+from zarathustra.formats.language_model import MASK, TOKENS, PinnedModel
 from zarathustra.runtime.network_file import TFLOP
 
 WEIGHT: Final = "counted_tokens"

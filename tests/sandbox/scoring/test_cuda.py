@@ -9,7 +9,7 @@ import torch
 from safetensors.numpy import save
 
 from tests.kit.scoring.artefacts import SEED
-from zarathustra.formats.architecture import CPU, CUDA, ENGINES, parse_architecture
+from zarathustra.formats.architecture import CPU, CUDA, parse_architecture
 from zarathustra.legacy.torch_engine.warmup import build_every_op, build_every_op_evaluator, build_tensors
 from zarathustra.scoring.jobs import ScoringJob
 from zarathustra.scoring.scorer import CUDA_WORKER, Scorer
@@ -23,8 +23,9 @@ def test_every_op_on_a_gpu_is_repeatable_and_agrees_with_the_cpu() -> None:
     job = ScoringJob(build_every_op(), build_every_op_evaluator(), parameters, 16, SEED)
 
     async def score() -> dict[str, list[int]]:
-        async with Scorer(program=CUDA_WORKER) as scorer:
-            runs = {name: await scorer.score(replace(job, architecture=build_every_op(name))) for name in ENGINES}
+        async with Scorer(pinned_program=CUDA_WORKER) as scorer:
+            runs = {name: await scorer.score(replace(job, architecture=build_every_op(name))) for name in (CPU, CUDA)}
+            assert torch.cuda.get_device_name() in scorer.engine
         return {name: [*run.scores] for name, run in runs.items()}
 
     first, second = asyncio.run(score()), asyncio.run(score())

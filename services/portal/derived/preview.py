@@ -71,7 +71,7 @@ def _preview_json_evaluator(spec: ProjectSpec, job: Job, arrays: Arrays) -> Prev
         return _preview_generated(spec.architecture, evaluator)
     if evaluator.data.is_stream and (name := next(iter(evaluator.data.changes))) in arrays:
         return preview_text(arrays[name], arrays.get(TOKENIZER), sequences=evaluator.data.rows)
-    if spec.has_own_module and spec.is_competition:
+    if spec.has_own_model and spec.is_competition:
         return preview_module_rows(arrays, evaluator, job.dataset)
     kind = get_kind(find_preprocessing(job.preprocessing))
     data = PublicData(arrays, evaluator, job.attachment, job.sample, job.is_approximate)

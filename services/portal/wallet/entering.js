@@ -151,6 +151,10 @@ async function leaveModel(session, { relayer, releaseKey }, project, entry, mode
 async function readModel(dialog, { project, model }) {
   dialog.say("Checking the file…");
   const expected = await fetchJson(`/v1/projects/${project}/parameters`);
+  if (expected.base_model) {
+    const why = "This project takes a LoRA adapter, which this website cannot check. Nothing was paid. Submit its folder with this command:";
+    throw Object.assign(new Error(why), { command: `zarathustra submission submit ${project} adapter` });
+  }
   try {
     return await readValidModel(model, expected);
   } catch (error) {

@@ -107,11 +107,10 @@ HISTORIES: Mapping[str, History] = {
     "GatewayUnpublished mirror": History(
         {PUBLISHED: "0x90"}, {PUBLISHED: "0x90", "zarathustra_gateway_mirror": "1x90"}
     ),
-    "ServiceWaits with a cause": History(wait("signer", "signer_unreachable", "validator"), NO_KAFKA),
+    "ServiceWaits": History(wait("signer", "signer_unreachable", "validator"), NO_KAFKA),
     "NetworkCannotPay": count("zarathustra_portal_failing_checks", 'check="gas"', many="1x90", few="0x90"),
     "ServiceDown": History({UP: "1x50 0x40"}, {UP: "1x87 0x2"}),
     "ServiceRestarts": History({START: "0+100x90"}, {START: "100x60 200x30"}),
-    "ServiceWaits": count("zarathustra_validator_ready", 'job="zarathustra"', many="0 _ " * 45, few="0 1 " * 45),
     "DenylistInvalid": count("zarathustra_notifier_denylist_errors", JOB, many="1x90", few="0x90"),
     "RpcDegraded failing": History(
         {FAILURES: "0+3x90", REQUESTS: "0+10x90"}, {FAILURES: "0+1x90", REQUESTS: "0+10x90"}

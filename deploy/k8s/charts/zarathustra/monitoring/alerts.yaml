@@ -414,12 +414,10 @@ groups:
           runbook: docs/guides/runbooks.md#servicerestarts
           runbook_url: "{{ with $externalLabels.runbooks }}{{ . }}#servicerestarts{{ end }}"
       - alert: ServiceWaits
-        # Every cause that has no alert of its own. Services of 0.5.0 export only `ready`.
+        # Every cause that has no alert of its own.
         expr: >-
           {__name__=~"zarathustra_.+_waiting_for", dependency!~"evaluator|store",
           reason!~"bus_unreachable|rpc_.+|rate_limited|stale_head|store_full|key_in_use"}
-          or (max_over_time({__name__=~"zarathustra_.+_ready"}[5m]) == 0
-          unless on (namespace, instance) last_over_time({__name__=~"zarathustra_.+_waiting_for"}[5m]))
         for: 10m
         labels: {severity: critical}
         annotations:

@@ -33,7 +33,11 @@ SUITES = {
     "sdk": ["tests/unit/sdk/api"],  # the other folders test internal names, which may change
 }
 # The released tests that must fail today, each with the reason why no user's program breaks.
-EXCEPTIONS: dict[str, str] = {}
+EXCEPTIONS: dict[str, str] = {
+    "tests/unit/sdk/api/test_module_competition.py::test_module_in_create_competition_names_the_right_function": (
+        "`create_competition(module=…)` is still a TypeError, now in Python's own words"
+    ),
+}
 # Today's versions replace these helpers of the released tests.
 CURRENT_HELPERS = ("tests/kit/preloaded.py",)  # it imports an internal name
 RELEASED_SETTINGS = "released.toml"

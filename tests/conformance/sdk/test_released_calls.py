@@ -25,7 +25,22 @@ class Change:
         return any(fnmatchcase(fact, pattern) for pattern in self.facts)
 
 
-EXCEPTIONS: dict[str, Change] = {}
+def list_calls(fact: str, value: str) -> tuple[str, ...]:
+    return tuple(call for call, facts in RELEASED["calls"].items() if facts.get(fact) == value)
+
+
+EXCEPTIONS: dict[str, Change] = {
+    "compact bases": Change(
+        "every module is an architecture/5, which the last release reads and scores alike",
+        list_calls("formats.architecture", "architecture/4"),
+        ("formats.architecture",),
+    ),
+    "one preprocessing format": Change(
+        "every table has a preprocessing/3, which the last release reads",
+        list_calls("formats.preprocessing", "preprocessing/2"),
+        ("formats.preprocessing",),
+    ),
+}
 
 
 @pytest.fixture(scope="module")

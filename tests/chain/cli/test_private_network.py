@@ -15,7 +15,12 @@ from zarathustra.cli.administrator.address import parse_server_url
 from zarathustra.core.errors import Invalid
 from zarathustra.formats.versions import KNOWN_FORMATS
 from zarathustra.sdk.administration.folder_release import RELEASE_0_6, RELEASE_FILE
-from zarathustra.sdk.administration.private_chain import admit_account, announce_large_models, bootstrap_network
+from zarathustra.sdk.administration.private_chain import (
+    admit_account,
+    announce_bases,
+    announce_large_models,
+    bootstrap_network,
+)
 from zarathustra.sdk.administration.private_network import PrivateFolder
 from zarathustra.sdk.administration.upgrade import plan_upgrade
 from zarathustra.sdk.network.client import open_client
@@ -106,3 +111,6 @@ async def test_move_and_upgrade_change_only_their_own_parts_of_the_network_file(
         assert load_network_file(folder.network_file) == replace(
             file, formats=KNOWN_FORMATS, engines=file.engines + added
         )
+    bases = (f"acme/tiny@{'c' * 40}",)
+    announce_bases(folder, bases, 100)
+    assert load_network_file(folder.network_file) == replace(file, formats=KNOWN_FORMATS, bases=bases, max_tflop=100)

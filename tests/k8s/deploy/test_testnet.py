@@ -100,6 +100,12 @@ def test_large_engine_is_announced_and_enabled_by_one_value(render_with):
     assert "LARGE" not in get_settings(render_with("{}"), "evaluator")
 
 
+def test_base_is_announced_and_held_by_one_setting(render_with):
+    name = f"acme/tiny@{'c' * 40}"
+    objects = render_with(f"settings: {{BASES: {name}}}")
+    assert get_founding_options(objects)["--bases"] == get_settings(objects, "evaluator")["BASES"] == name
+
+
 def test_portal_waits_for_the_network_file_of_its_own_revision(render_with):
     names = set()
     for objects in map(render_with, ("{}", "settings: {FORMATS: float32}", "engines: [exact]")):

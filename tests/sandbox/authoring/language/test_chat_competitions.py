@@ -124,6 +124,8 @@ def test_difference_from_transformers_is_refused(base, tmp_path, monkeypatch):
 @pytest.mark.parametrize(
     ("options", "problem"),
     [
+        ({"data": "train.csv"}, "`data` must hold chats"),
+        ({"test": "absent.jsonl"}, "absent.jsonl does not exist"),
         ({"metric": "accuracy"}, "leave out `metric`"),
         ({"invited": False, "data": build_chats(200, start=1000)}, "has 103 chats, and this competition needs 500"),
         ({"test": [*HIDDEN[:2], {"question": "?"}]}, "row 3 of `test`: a row needs `messages`.*it has question"),

@@ -14,7 +14,14 @@ from zarathustra.authoring.competitions.network_defaults import adapt_options
 from zarathustra.authoring.language.base import OwnBase, TransformersDecoder, pin_own_base
 from zarathustra.authoring.language.generation_settings import find_stop_tokens
 from zarathustra.authoring.language.tokenizer import describe_tokenizer, load_tokenizer, require_same_prompts
-from zarathustra.authoring.module_competitions.chats.rows import TEXT_COLUMNS, Chat, is_chat_file, read_chats, refuse
+from zarathustra.authoring.module_competitions.chats.rows import (
+    TEXT_COLUMNS,
+    Chat,
+    is_chat_file,
+    read_chats,
+    refuse,
+    validate_source,
+)
 from zarathustra.authoring.module_competitions.chats.selection import WEIGHT, Selection, encode_chats, select_chats
 from zarathustra.authoring.module_competitions.options import ModuleOptions, settle_options
 from zarathustra.core.errors import Invalid
@@ -69,6 +76,9 @@ async def write_chat_competition(
     """Write the competition. The steps that take longest come last, so that a refusal is quick."""
     _require_no_other_options(own, options)
     options = await adapt_options(settle_options(options, own), network, connect)
+    for name, source in {"data": data, "test": own.test, "validation": own.validation}.items():
+        if source is not None or name == "data":
+            validate_source(source, name)
     options.progress("fetching the base model")
     base = pin_own_base(own.module, own.rank)
     budget = min(base.model.max_work, network.max_work if network else DEFAULT_MAX_TFLOP * TFLOP)

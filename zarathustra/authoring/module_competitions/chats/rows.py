@@ -48,6 +48,19 @@ def is_chat_file(source: object) -> bool:
     return isinstance(source, str | PathLike) and Path(source).suffix.lower() in SUFFIXES
 
 
+def validate_source(source: object, name: str) -> None:
+    """Raise Invalid unless the argument `name` can hold chats. This reads nothing, so it can precede a download."""
+    if not isinstance(source, str | PathLike):
+        if not isinstance(source, Iterable) or isinstance(source, Mapping | bytes):
+            kind = type(source).__name__
+            raise refuse(f"`{name}` must be a file, a list of chats or one split of a data set, not a {kind}")
+    elif not is_chat_file(source):
+        why = f"with a model's name as `module`, `{name}` must hold chats, in a .jsonl or .parquet file"
+        raise refuse(f"{why}. For other rows, pass an instance of torch.nn.Module")
+    elif not Path(source).exists():
+        raise Invalid(Reason.UNREADABLE, f"`{name}`: {Path(source)} does not exist")
+
+
 def read_chats(source: Any, name: str, codec: TextCodec) -> list[Chat]:
     """Read and tokenize the rows of the argument `name`. Raises Invalid(BAD_DATA) with the place of a bad row."""
     chats = []
@@ -67,16 +80,12 @@ def refuse(why: str) -> Invalid:
 def _iter_rows(source: Any, name: str) -> Iterator[tuple[str, object]]:
     if isinstance(source, str | PathLike):
         yield from _iter_file(Path(source))
-    elif isinstance(source, Iterable) and not isinstance(source, Mapping | bytes):
+    else:
         rows = source.to_dict("records") if hasattr(source, "iloc") else source
         yield from ((f"row {number} of `{name}`", row) for number, row in enumerate(rows, start=1))
-    else:
-        raise refuse(f"`{name}` must be a file, a list of rows or one split of a data set, not {type(source).__name__}")
 
 
 def _iter_file(path: Path) -> Iterator[tuple[str, object]]:
-    if not is_chat_file(path):
-        raise refuse(f"{path.name} must be a JSON Lines or Parquet file, whose name ends in .jsonl or .parquet")
     try:
         if path.suffix.lower() == ".parquet":
             rows: Iterable[object] = (row for table in iter_parquet(path) for row in table.to_pylist())

@@ -12,6 +12,7 @@ import pytest
 
 from tests.kit.chain.accounts import open_account, publish
 from tests.kit.chain.anvil import mine
+from tests.kit.chain.gate import deploy_gate
 from tests.kit.chain.hooked_rpc import HookedRpc
 from tests.kit.chain.market import ACCOUNTS, CONTRIBUTOR, ETHER, OPERATOR_KEYS, OWNER, WORSE, TestMarket, Verdict
 from tests.kit.chain.releases import on_unsealed_contracts
@@ -297,6 +298,14 @@ async def test_model_that_the_owner_could_read_is_submitted_only_if_that_is_acce
 
     entered = await trainer.submit(accepted=parse_accept([rule]))
     assert (entered.index, f"[{rule}]" in trainer.output) == (1, True)
+
+
+async def test_gate_in_the_terms_stops_even_a_forced_submission(trainer):
+    gate = await deploy_gate(trainer.client.sender)
+    await publish(trainer.market, replace(LINE_TERMS, gate=gate.address), artefacts=build_artefacts())
+    submitting = commit_model(trainer.client, trainer.tickets, 2, MODEL, accepted=parse_accept(force=True))
+    assert await list_refused(submitting) == ["unsealed-model"]
+    assert not await trainer.market.reader.fetch_indexes_of(2, trainer.client.address)
 
 
 async def test_one_refusal_has_the_findings_of_conversion_dry_run_size_and_price(trainer):

@@ -12,7 +12,7 @@ import hashlib
 from collections.abc import Mapping
 from contextlib import suppress
 from dataclasses import dataclass
-from functools import cached_property
+from functools import cached_property, lru_cache
 from typing import Final
 
 from zarathustra.core.errors import Invalid
@@ -85,6 +85,7 @@ def parse_pinned_model(document: Mapping[str, object]) -> PinnedModel:
     return PinnedModel(parse_pinned_base(document["base"]), config.encode(errors="replace"), rank, max_work, max_length)
 
 
+@lru_cache(maxsize=8)  # a scorer asks for each slice of rounds
 def find_pinned_model(architecture: bytes) -> PinnedModel | None:
     """Return the contents of a valid `architecture/6`, or None for any other file."""
     with suppress(Invalid):

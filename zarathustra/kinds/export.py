@@ -8,6 +8,8 @@ from math import prod
 
 import numpy as np
 
+from zarathustra.core.errors import Invalid
+from zarathustra.core.reasons import Reason
 from zarathustra.formats.architecture import Architecture
 from zarathustra.formats.parameters import Tensors
 from zarathustra.formats.preprocessing import (
@@ -30,6 +32,8 @@ def export_model(architecture: Architecture, tensors: Tensors, preprocessing: Pr
 
 def export_network(architecture: Architecture, tensors: Tensors) -> bytes:
     """Return the bare network, with the architecture's own inputs and outputs."""
+    if architecture.language:
+        raise Invalid(Reason.BAD_FORMAT, "a LoRA adapter has no graph to export as ONNX")
     if architecture.weights:
         return _export_module(architecture, tensors)
     graph = GraphBuilder()

@@ -21,7 +21,7 @@ from zarathustra.formats.engines import ENGINE_SPECS, EXACT, EngineSpec, find_en
 from zarathustra.formats.language_model import MAX_WORK, find_pinned_model
 from zarathustra.formats.python_evaluator import PythonEvaluator
 from zarathustra.formats.time_limits import compute_time_factor
-from zarathustra.formats.versions import PACKAGE_FORMATS, find_package_format, has_tokenizer
+from zarathustra.formats.versions import PACKAGE_FORMATS, find_package_format
 from zarathustra.sandbox.process import Child, SandboxedProcess, start_sandboxed
 from zarathustra.scoring.bases import BaseFolder, get_base_folder
 from zarathustra.scoring.jobs import (
@@ -136,9 +136,9 @@ class Worker:
 class Scorer:
     """Scores one model at a time, in the sandboxed worker for its engine. Use it as an async context manager.
 
-    This process never parses untrusted files. To learn which inference engine an architecture names, it asks the
-    sandboxed worker for the bit-exact engines. The PyTorch worker starts only when a project needs it. Not safe for
-    concurrent use: `pool.ScorerPool` gives each scorer one step at a time.
+    Of the untrusted files, this process reads only an architecture's limits and pinned base. To learn which inference
+    engine an architecture names, it asks the sandboxed worker for the bit-exact engines. The PyTorch worker starts only
+    when a project needs it. Not safe for concurrent use: `pool.ScorerPool` gives each scorer one step at a time.
     """
 
     def __init__(
@@ -382,8 +382,6 @@ class Scorer:
         """Return the runner for a Python evaluator. Raises Retry(NO_SCIPY) if it needs SciPy and that is missing."""
         if declared.has_solvers and find_spec("scipy") is None:
             raise Retry(Reason.NO_SCIPY, "this project's evaluator needs scipy")
-        if has_tokenizer(job.evaluator) and not (find_spec("tokenizers") and find_spec("jinja2")):
-            raise Retry(Reason.UNTESTED_LIBRARY, "this project's evaluator needs the extra `language`")
         return self._runners[declared.has_solvers, find_package_format(job.evaluator)]
 
 

@@ -48,7 +48,7 @@ settings = trl.SFTConfig(
     learning_rate=LEARNING_RATE,
     num_train_epochs=1,
     bf16=HAS_GPU and torch.cuda.is_bf16_supported(),
-    gradient_checkpointing=HAS_GPU,
+    gradient_checkpointing=HAS_GPU,  # it saves memory, and costs a third more time
     save_strategy="no",
     report_to="none",
 )

@@ -340,6 +340,7 @@ class Brief:
     chain_id: int = field(default=0, kw_only=True)
     base_model: str = field(default="", kw_only=True)  # the name of a pinned base, whose entries are adapters
     max_rank: int = field(default=0, kw_only=True)
+    has_tokenizer: bool = field(default=False, kw_only=True)  # whether the evaluator needs the extra `language`
     training_advice: str = field(default="", kw_only=True)  # for an environment or text tasks
     inputs: Mapping[str, Sequence[int]] = field(default_factory=dict, kw_only=True)  # the shapes for one row
     outputs: Mapping[str, Sequence[int]] = field(default_factory=dict, kw_only=True)
@@ -384,8 +385,8 @@ def write_brief(brief: Brief) -> bytes:
     if not brief.is_competition:
         extra = choose_extras(brief.measure, converts_torch=needs_torch)
     packages = f" {brief.guide.package}" if brief.guide else ""
-    if brief.base_model:
-        extra, packages = f"{extra},language", f" {PACKAGES}"
+    if brief.base_model or brief.has_tokenizer:
+        extra = f"{extra},language"
     page = (PAGE if brief.is_class else PAGE + WITHDRAWAL).format(
         project_id=brief.project_id,
         invitation=brief.invitation,
@@ -398,7 +399,7 @@ def write_brief(brief: Brief) -> bytes:
         to=" --to YOUR_WALLET" if brief.is_free else "",
         system="" if brief.is_competition else ", and Linux to sandbox an owner's code",
         **_write_install("" if brief.predictions else extra, brief),
-        packages=packages,
+        packages=f" {PACKAGES}" if brief.base_model else packages,
         after=paid,
         **(_write_competition(brief) if brief.is_competition else _write_submission(brief)),
     )

@@ -91,7 +91,7 @@ async def find_overview(denylist: DenylistFile, connection: AsyncConnection, ask
         "predecessors": predecessors,
         "successors": [] if project.competition else await list_successors(connection, project),
         "earlier_notes": await _read_earlier_notes(connection, predecessors, denylist),
-        "is_exportable": size <= MAX_MODEL_BYTES,
+        "is_exportable": size <= MAX_MODEL_BYTES and not (form and form.base_model),
         "description": await asyncio.to_thread(render_markdown, write_description(read_description(project))),
         "rewards": compute_reward_range(project.terms),
         "entrants": await count_entrants(connection, project.project_id) - len(revoked)

@@ -127,7 +127,7 @@ def run_round(
     edit_outputs: Callable[[Any], Any] = lambda outputs: outputs,
 ) -> TrialRound:
     """Run the owner's `evaluate` on the test data that operators generate from this key."""
-    rows, checksum, needs_adapter, started = [], 0, False, time.thread_time()
+    rows, checksum, needs_adapter, started = list[int](), 0, False, time.thread_time()
     between_calls, returned = 0.0, 0.0
 
     def record(*args: Any, **kwargs: Any) -> Any:

@@ -97,4 +97,4 @@ def describe_goal(measure: Measure) -> str:
     direction = "lower is better" if measure.factor < 0 else "higher is better"
     if measure.pays_for_ratios:
         return f"{measure.format_goal()}; {direction}, and a perfect model has {measure.offset:g}"
-    return f"{measure.format_goal()}; {direction}. Equal steps earn about the same"
+    return f"{measure.format_goal()}; {direction}. Equal steps earn alike"

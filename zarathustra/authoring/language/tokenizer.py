@@ -35,11 +35,16 @@ def load_tokenizer(name: Path) -> Any:
         ) from error
 
 
-def describe_tokenizer(tokenizer: Any, stop_tokens: Sequence[int]) -> TextCodec:
-    """Return the codec of a tokenizer as transformers has built it, which may differ from its file. Raises Invalid."""
+def require_fast_tokenizer(tokenizer: Any) -> None:
+    """Raise Invalid unless a tokenizer runs on the library `tokenizers`."""
     if not hasattr(tokenizer, "backend_tokenizer"):
         why = "`tokenizer` must be a fast tokenizer of transformers, as from AutoTokenizer"
         raise Invalid(Reason.BAD_ARGUMENT, f"{why}, not a {type(tokenizer).__name__}")
+
+
+def describe_tokenizer(tokenizer: Any, stop_tokens: Sequence[int]) -> TextCodec:
+    """Return the codec of a tokenizer as transformers has built it, which may differ from its file. Raises Invalid."""
+    require_fast_tokenizer(tokenizer)
     vocabulary = tokenizer.backend_tokenizer.to_str()
     if json.loads(vocabulary)["model"].get("dropout"):
         raise Invalid(Reason.BAD_ARGUMENT, "the tokenizer skips merges at random, so operators would disagree")

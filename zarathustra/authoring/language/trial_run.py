@@ -13,7 +13,7 @@ from zarathustra.authoring.continuous.drafts import ContinuousOptions
 from zarathustra.authoring.continuous.own_code import OwnFile
 from zarathustra.authoring.language.generation_settings import check_decoding, find_stop_tokens
 from zarathustra.authoring.language.tasks import check_joined_tokens, require_new_prompts, sample_rows
-from zarathustra.authoring.language.tokenizer import describe_tokenizer, require_same_prompts
+from zarathustra.authoring.language.tokenizer import describe_tokenizer, require_fast_tokenizer, require_same_prompts
 from zarathustra.authoring.language.verifier import check_reward, fit_answer_format, read_reward_range
 from zarathustra.core.errors import Invalid
 from zarathustra.core.findings import Finding
@@ -69,6 +69,7 @@ def validate_arguments(file: OwnFile, task: TextTask, options: ContinuousOptions
 
 def run_trial(file: OwnFile, task: TextTask, generation_config: Any, options: ContinuousOptions) -> TrialRun:
     """Run the owner's file, and check its tasks and its reward. Raises Invalid."""
+    require_fast_tokenizer(task.tokenizer)
     codec = describe_tokenizer(task.tokenizer, find_stop_tokens(generation_config, task.tokenizer))
 
     def try_file(names: Mapping[str, Any], rng: np.random.Generator) -> TrialRun:

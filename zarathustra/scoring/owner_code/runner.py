@@ -5,6 +5,7 @@ import platform
 import sys
 from collections.abc import Awaitable, Callable, Mapping
 from dataclasses import replace
+from importlib.util import find_spec
 from typing import Self
 
 from zarathustra.core.bounded_dict import BoundedDict
@@ -15,6 +16,7 @@ from zarathustra.core.sub_seeds import sub_seed
 from zarathustra.core.types import Micro
 from zarathustra.formats.evaluators.evaluator import DEALING
 from zarathustra.formats.python_evaluator import MAX_CALLS, PythonEvaluator
+from zarathustra.formats.versions import EVALUATOR_13
 from zarathustra.sandbox.process import Child, SandboxedProcess, start_sandboxed
 from zarathustra.scoring.jobs import ScoringJob
 from zarathustra.scoring.metrics import NANO, Round, build_failed_round, join_rounds, validate_stability
@@ -209,6 +211,12 @@ class PackedCode(OwnerCode):
         environment = {**environment, WITH_PACKAGES: package_format}
         super().__init__(module=module, environment=environment, interpreter=interpreter)
         self._data = self._package_bytecode = b""  # of the last job
+        self._libraries = ("tokenizers", "jinja2") if package_format == EVALUATOR_13 else ()
+
+    async def start(self) -> SandboxedProcess:
+        if self._zygote is None and not all(map(find_spec, self._libraries)):
+            raise Retry(Reason.UNTESTED_LIBRARY, "a test on text needs the extra `language`: install it")
+        return await super().start()
 
     async def run_round(
         self, job: RoundJob, model: CallModel | PipedModel, *, model_seconds: float = 0.0

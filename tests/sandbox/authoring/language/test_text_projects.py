@@ -94,7 +94,7 @@ def test_summary_has_the_arithmetic_and_no_false_warning(project):
     assert "a round has 6 prompts" in draft.notes["text"]
     assert "nine of ten tests" in draft.notes["provable gain"]
     assert draft.torch_score == pytest.approx(draft.operator_score, abs=1e-5)
-    assert PUBLIC_DATA not in (*draft.warnings, *load_project(root / "project").warnings)
+    assert PUBLIC_DATA not in (*draft.findings, *load_project(root / "project").findings)
 
 
 def test_contributor_gets_rows_of_text_and_sees_completions(kit, project, model, tokenizer):
@@ -176,6 +176,7 @@ def tasks(rng, n):
     )
 
 
+@pytest.mark.slow
 def test_chats_have_one_start_token_and_a_test_can_have_turns_and_losses(kit, tmp_path, model):
     tokenizer = kit.build_tokenizer(starts_texts=True, normalizer="NFC")
     tokenizer.chat_template = "{{ eos_token }}{% for m in messages %}<user>{{ m.content }}{% endfor %}:"

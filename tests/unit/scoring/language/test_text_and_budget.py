@@ -1,13 +1,18 @@
 """Chats become the right tokens, and no answer or forged call takes a round beyond its budget."""
 
+import json
+
 import numpy as np
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
 from tests.kit.bases import END, START, TEMPLATE, write_tiny_base
+from tests.kit.paths import ROOT
+from tools.pages.formats import build_examples
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
+from zarathustra.formats.time_limits import compute_time_factor
 from zarathustra.formats.token_budget import Budget
 from zarathustra.formats.tokenizer_settings import TokenizerSettings, parse_tokenizer_settings
 from zarathustra.scoring.language.backends import DecoderBackend
@@ -165,3 +170,10 @@ def test_forged_call_is_refused(arrays, reason):
 def test_reward_is_clipped_and_a_failure_is_the_worst(value, expected):
     reward = Reward([lambda completions: list(map(float, completions)), lambda: [None]], [1, 1], low=-1, high=2)
     assert reward.score({"prompt": "a"}, value, []) == expected
+
+
+def test_time_limits_grow_with_the_work_that_an_architecture_allows():
+    pinned = json.loads(build_examples(ROOT)["architecture-6"])
+    for document, factor in ((pinned, 1), (pinned | {"max_work": 120 * 10**12}, 10), ({"engine": "float32-large"}, 4)):
+        assert compute_time_factor(json.dumps(document).encode()) == factor
+    assert compute_time_factor(b"malformed") == 1

@@ -8,7 +8,7 @@ from typing import Final, NoReturn
 
 from zarathustra.formats.python_imports import LANGUAGE_IMPORTS, PACKAGE_IMPORTS, WIDER_PACKAGE_IMPORTS
 from zarathustra.formats.versions import EVALUATOR_10, EVALUATOR_12, EVALUATOR_13
-from zarathustra.scoring.owner_code.packed.stubs import Stub, create_abstract_stub, create_stub
+from zarathustra.scoring.owner_code.packed.stubs import Stub, create_abstract_stub, create_language_stub, create_stub
 
 
 @dataclass(frozen=True)
@@ -37,5 +37,5 @@ def _build_thread_module() -> ModuleType:
 RULES: Final[Mapping[str, ImportRules]] = {
     EVALUATOR_10: ImportRules(PACKAGE_IMPORTS, create_stub),
     EVALUATOR_12: ImportRules(WIDER_PACKAGE_IMPORTS, create_abstract_stub, {"_thread": _build_thread_module()}),
-    EVALUATOR_13: ImportRules(LANGUAGE_IMPORTS, create_abstract_stub, {"_thread": _build_thread_module()}),
+    EVALUATOR_13: ImportRules(LANGUAGE_IMPORTS, create_language_stub, {"_thread": _build_thread_module()}),
 }

@@ -1,6 +1,6 @@
 """Generates `docs/reference/rules.md`, which lists the rule of every check."""
 
-from tools.pages.markdown import build_page, build_paragraph, build_table, quote
+from tools.pages.markdown import build_list, build_page, build_paragraph, quote
 from zarathustra.core.findings import Level, Rule
 
 INTRODUCTION = """\
@@ -25,8 +25,8 @@ def build_rules() -> str:
     blocks = [build_paragraph(INTRODUCTION)]
     for level, (title, meaning) in SECTIONS.items():
         if rules := sorted(rule for rule in Rule if rule.level is level):
-            rows = [(quote(rule), _describe(rule)) for rule in rules]
-            blocks += [f"## {title}", build_paragraph(meaning), build_table(("Rule", "Finding"), rows)]
+            items = [f"{quote(rule)}: {_describe(rule)}" for rule in rules]
+            blocks += [f"## {title}", build_paragraph(meaning), build_list(items)]
     return build_page("Rules", "`zarathustra/core/findings.py`", *blocks)
 
 

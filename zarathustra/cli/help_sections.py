@@ -97,6 +97,11 @@ OPTIONS: Final[Mapping[str, Sections]] = {
         "Prediction files as entries": "--predictions --solution --id --extra-id --link",
         "Publication": "--licence --drop-box --accept",
     },
+    "project invite": {
+        "Students": "--names --count --key --accept --force",
+        "Links": "--website --replace --output",
+        "Network and account": "--network --key-file --password-file",
+    },
     "submission submit": {
         "Checking the entry": "--fitted-on --accept --force",
         "A continuous project": "--min-reward",

@@ -221,6 +221,6 @@ async def test_check_notices_another_result_on_a_second_python(scorer, tmp_path,
         return await other_python.check_other_python(job, await scorer.score(job), 0)
 
     assert await check("SHIFT = 0") == ()
-    assert "would disagree" in (await check("SHIFT = sys.flags.safe_path"))[0]
+    assert "would disagree" in (await check("SHIFT = sys.flags.safe_path"))[0].message
     with pytest.raises(Invalid, match=f"fails on python3.{minor}"):
         await check("SHIFT = 1 / (1 - sys.flags.safe_path)")

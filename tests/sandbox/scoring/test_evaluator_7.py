@@ -170,7 +170,7 @@ async def test_check_names_the_line_of_a_deprecated_function(scorer, body, setti
     job = build_job(body, settings)
     spec = ProjectSpec(architecture=job.architecture, evaluator=job.evaluator)
     (warning,) = await check_durability(scorer.score, job, [job.seed, bytes(32)], spec)
-    assert f"evaluator.py, line {line}: `row_stack` alias is deprecated" in warning
+    assert f"evaluator.py, line {line}: `row_stack` alias is deprecated" in warning.message
 
 
 async def test_profile_counts_calls_and_ignores_other_warnings(scorer):

@@ -62,6 +62,7 @@ EXAMPLES = frozenset(
         "preprocessing.json",
         "predecessor.json",
         "creation-warnings.json",
+        "accepted.json",
         "tokenizer.json",
         "tokenizer_config.json",
         "brief.md",

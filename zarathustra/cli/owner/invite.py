@@ -53,7 +53,7 @@ def roster_options(command: F) -> F:
     return cast(F, with_people)
 
 
-@click.command()
+@click.command(cls=SectionedCommand)
 @click.argument("project_id", type=ID)
 @roster_options
 @click.option("--website", metavar="URL", help="The website that the links lead to. By default, the network's own.")

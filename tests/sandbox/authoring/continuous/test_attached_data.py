@@ -51,7 +51,7 @@ def test_wider_integers_are_refused_only_if_they_change_the_result(tmp_path):
 def test_creation_and_publishing_warn_of_memorizing(tmp_path):
     draft = create(tmp_path, build_zero(), DOUBLED, data={"number": np.float32([3])})
 
-    for warnings in (draft.warnings, load_project(tmp_path / "project").warnings):
+    for warnings in (draft.warnings, list(map(str, load_project(tmp_path / "project").findings))):
         assert any("memorize" in warning and "create_module_competition" in warning for warning in warnings)
 
 

@@ -111,7 +111,7 @@ def test_owner_sees_each_library_and_file_before_publishing(lenses):
     ):
         assert f"PyYAML {yaml.__version__} (MIT" in notes["packed libraries"]
         assert notes["your packed files"] == "optics/__init__.py, optics/glass.csv, optics/settings.yaml"
-        assert PUBLIC_DATA not in warnings
+        assert str(PUBLIC_DATA) not in warnings
 
 
 @pytest.mark.parametrize("trust_owner", [False, True])
@@ -130,7 +130,7 @@ def test_module_brings_a_data_file_scipy_and_the_owners_arrays(tmp_path):
     draft = create_with(tmp_path, files | {"tide.txt": "4"}, source, **options)
 
     assert draft.operator_score == pytest.approx(3, rel=1e-5)
-    assert PUBLIC_DATA in load_project(tmp_path / "project").warnings
+    assert PUBLIC_DATA in load_project(tmp_path / "project").findings
     assert read_packages(load_project(tmp_path / "project").artefacts.data).own_files == ["tide.py", "tide.txt"]
 
 

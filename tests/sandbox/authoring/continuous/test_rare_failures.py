@@ -29,8 +29,8 @@ def create(folder, samples):
     return OwnedProject(folder, STOCK.format(samples=samples), build_linear(CAREFUL), goal=0.25, best=0, reward="1 ETH")
 
 
-def find_warnings(warnings):
-    return [warning for warning in warnings if "rare failure" in warning]
+def find_warnings(findings):
+    return [str(finding) for finding in findings if finding.rule == "rare-failure"]
 
 
 def compute_lucky_fees(project, samples, order):
@@ -52,28 +52,28 @@ def small(tmp_path_factory):
 
 def test_worse_model_profits_from_a_small_test_but_not_from_the_advised_one(small, tmp_path):
     _, project = small
-    (warning,) = find_warnings(project.draft.warnings)
+    (warning,) = find_warnings(project.draft.findings)
     advised = int(re.search(r"use ([\d,]+) in each round", warning)[1].replace(",", ""))
     enlarged = create(tmp_path, advised)
 
     assert "lost 400 in one, and a test has only 4,096 samples" in warning
     assert "miss a failure in 1 of 4,096 samples" in project.draft.notes["failures"]
-    assert not find_warnings(enlarged.draft.warnings)
+    assert not find_warnings(enlarged.draft.findings)
     assert compute_lucky_fees(project, 128, BOLD) > 3
     assert compute_lucky_fees(enlarged, advised, BOLD) < 1
 
 
 def test_check_and_publish_repeat_the_warning(small):
-    assert find_warnings(load_project(small[0] / "project").warnings) == find_warnings(small[1].draft.warnings)
+    assert find_warnings(load_project(small[0] / "project").findings) == find_warnings(small[1].draft.findings)
 
 
 def test_search_repeats_and_ends_with_its_work(small, monkeypatch):
     project = small[1]
 
     def search(terms=project.terms):
-        return check_cliffs(project.files, terms, project.files.spec.metadata.baseline_score)
+        return find_warnings(check_cliffs(project.files, terms, project.files.spec.metadata.baseline_score))
 
-    assert search() == find_warnings(project.draft.warnings)
+    assert search() == find_warnings(project.draft.findings)
     assert "too many, so limit what one failure costs" in search(replace(project.terms, fee=10**13))[0]
     monkeypatch.setattr(perturbed_baseline, "MAX_WORK", 4 * perturbed_baseline.CALL_WORK)
     assert search() == []

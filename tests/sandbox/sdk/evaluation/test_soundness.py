@@ -111,8 +111,8 @@ async def test_ordinary_projects_pass_without_a_warning(score):
 
 async def test_fixed_inputs_with_random_targets_and_clipped_losses_are_warned_of(score):
     inputs, clipped = await check(score, build("(y - rng.normal(size=SAMPLES)) ** 2", x=FIXED, loss_range=0.5))
-    assert "same inputs for every seed" in inputs
-    assert "clipped at LOSS_RANGE" in clipped
+    assert "same inputs for every seed" in inputs.message
+    assert "clipped at LOSS_RANGE" in clipped.message
 
 
 async def test_clipping_is_reported_at_both_ends_in_the_owners_unit(score):

@@ -79,7 +79,7 @@ def find_leak(folder, solution, **options):
         return None
     with pytest.raises(Invalid) as refused:
         build(folder, solution, **options)
-    assert [f"{refused.value.message}."] == warnings
+    assert [str(finding) for finding in refused.value.findings] == warnings
     return warnings[0]
 
 

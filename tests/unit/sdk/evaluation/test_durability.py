@@ -20,4 +20,4 @@ from zarathustra.sdk.evaluation.durability import list_warnings
 def test_owner_is_warned_of_a_round_near_its_limit(total, calls, expected):
     profile = Profile(11, total, loop=Times(0.1, 0.2), deprecation="")
     warnings = list_warnings([profile], PythonEvaluator(8, None, calls=calls, has_goal=True))
-    assert [expected in warning for warning in warnings] == ([True] if expected else [])
+    assert [expected in warning.message for warning in warnings] == ([True] if expected else [])

@@ -37,7 +37,7 @@ class TorchModel:
         self.module = copy_for_evaluation(module)
         arrays = list_arrays(tuple(example) if isinstance(example, list) else example)
         self.example = tuple(map(to_array, arrays.values()))
-        self.names = list_parameters(self.module)
+        self.names = _list_parameters(self.module)
         self.is_double = get_float_type(module) == torch.float64
 
     def __call__(self, *args: Any, **kwargs: Any) -> Any:
@@ -131,7 +131,7 @@ def list_arrays(value: Any) -> dict[Keys, Any]:
     return arrays
 
 
-def list_parameters(module: nn.Module) -> list[str]:
+def _list_parameters(module: nn.Module) -> list[str]:
     """Return the names of the positional parameters of `forward`. Those of `*args` get numbers."""
     parameters = inspect.signature(module.forward).parameters.values()
     names = [one.name for one in parameters if one.kind <= one.POSITIONAL_OR_KEYWORD]

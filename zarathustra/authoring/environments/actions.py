@@ -12,7 +12,7 @@ import numpy as np
 from torch import nn
 
 from zarathustra.authoring.continuous.own_code import choose_types
-from zarathustra.authoring.continuous.torch_model import TorchModel, apply_call, list_arrays, list_parameters
+from zarathustra.authoring.continuous.torch_model import TorchModel, apply_call, list_arrays
 from zarathustra.authoring.environments import adapter, masks
 from zarathustra.converters.loading import summarize
 from zarathustra.converters.modules.policies import Policy
@@ -265,8 +265,7 @@ def _adapt(module: nn.Module, trial: _Trial) -> tuple[adapter.Parameters, Callab
     """Return the evaluator's keywords for the module, and the adapter that takes them, if it needs one."""
     if isinstance(module, Policy):
         return adapter.Parameters(state="state" if module.is_recurrent else ""), None
-    names = list_parameters(module)[1:]
-    own = adapter.name_parameters(module, names, has_masks=trial.has_masks, takes_noise=trial.takes_noise)
+    own = adapter.name_parameters(module, has_masks=trial.has_masks, takes_noise=trial.takes_noise)
     if not (own.mask or own.state):
         return adapter.Parameters(), None
 

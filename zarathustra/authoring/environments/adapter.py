@@ -3,6 +3,7 @@
 The evaluator keeps a state as one row of numbers for each episode, whatever tensors the module has in it.
 """
 
+import inspect
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from math import prod
@@ -37,15 +38,25 @@ class Parameters:
         return {name: value for name, value in pairs if name}
 
 
-def name_parameters(module: nn.Module, names: list[str], *, has_masks: bool, takes_noise: bool) -> Parameters:
+def name_parameters(module: nn.Module, *, has_masks: bool, takes_noise: bool) -> Parameters:
     """Assign the parameters that follow the observation. With a recurrent layer, the state may have any name."""
+    parameters = list(inspect.signature(module.forward).parameters.values())[1:]
+    # One with another default than None is a setting, such as `deterministic=False`.
+    names = [
+        parameter.name
+        for parameter in parameters
+        if parameter.kind in (parameter.POSITIONAL_OR_KEYWORD, parameter.KEYWORD_ONLY)
+        and (parameter.default is None or parameter.default is parameter.empty)
+    ]
     mask = next((name for name in names if "mask" in name), "")
-    others = [name for name in names if name not in (mask, "state") and name.isidentifier()]
-    noise = "noise" if "noise" in others else next(iter(others), "noise")
+    others = [name for name in names if name not in (mask, "state")]
+    noise = ""
     if takes_noise:
-        others = [name for name in others if name != noise]
-    state = "state" if "state" in names else next(iter(others), "") if has_recurrent_layer(module) else ""
-    return Parameters(noise if takes_noise else "", mask if has_masks else "", state)
+        noise = others.pop(0) if others and "noise" not in others else "noise"
+    state = "state" if "state" in names else ""
+    if not state and has_recurrent_layer(module):
+        state = next((name for name in others if name != noise), "")
+    return Parameters(noise, mask if has_masks else "", state)
 
 
 def has_recurrent_layer(module: nn.Module) -> bool:
@@ -67,7 +78,7 @@ class StateLayout:
         shapes = {
             path: np.moveaxis(part, self.axes[path], 0).shape[1:] for path, part in list_arrays(self.example).items()
         }
-        columns = dict(zip(shapes, rows.split([prod(shape) for shape in shapes.values()], 1), strict=True))
+        columns = dict(zip(shapes, torch.split(rows, [prod(shape) for shape in shapes.values()], 1), strict=True))
 
         def restore_part(path: Keys, _: Any) -> Tensor:
             return columns[path].reshape(-1, *shapes[path]).movedim(0, self.axes[path]).contiguous()

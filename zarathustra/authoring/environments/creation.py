@@ -112,7 +112,7 @@ async def _create_for_environment(
     _validate_arguments(module, task, options)
     options.progress("trying the environment")
     packages = () if options.packages is None else options.packages
-    make, own_returns = partial(build_environment, task.env), []
+    make, own_returns = partial(build_environment, task.env), list[float]()
     with importing_beside(PATH), closing(make()) as made:
         if is_sb3_model(model):
             validate_model(model, made, sample=task.episodes.sample)

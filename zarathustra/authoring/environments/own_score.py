@@ -152,5 +152,5 @@ def _predict_standardized(model: Any, test: EnvironmentTest) -> Act:
 
 def describe_score(returns: Sequence[float], operator_score: float) -> str:
     margin = 2 * np.std(returns) / len(returns) ** 0.5
-    own = f"{np.mean(returns):.4g} ± {margin:.2g} in {len(returns):,} of your own episodes"
+    own = f"{np.mean(returns):.4g} ± {margin:.2g} in {len(returns):,} own episodes"
     return f"{own}, {operator_score:.4g} for operators"

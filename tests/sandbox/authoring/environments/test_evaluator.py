@@ -117,10 +117,10 @@ class Remembering(nn.Module):
         super().__init__()
         self.cell, self.lstm = nn.GRUCell(3, 4), nn.LSTM(4, 5, num_layers=2)
 
-    def forward(self, observations, memory=None, action_mask=None):
+    def forward(self, observations, gain=9, memory=None, action_mask=None):
         first, second = memory or (None, None)
         first = self.cell(observations, first)
-        logits, second = self.lstm(9 * first[None], second)
+        logits, second = self.lstm(gain * first[None], second)
         return logits[0].masked_fill(~action_mask, -torch.inf), (first, second)
 
 
@@ -130,7 +130,7 @@ class Greedy(nn.Linear):
 
 
 def act_with_memory(module, observation, mask, state):
-    logits, state = module(observation, state, mask)
+    logits, state = module(observation, memory=state, action_mask=mask)
     return logits.argmax(), state
 
 

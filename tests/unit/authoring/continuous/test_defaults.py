@@ -17,6 +17,9 @@ from zarathustra.authoring.continuous.trial import TorchTrial
 from zarathustra.core.findings import Rule
 from zarathustra.formats.architecture import parse_architecture
 from zarathustra.formats.python_evaluator import PythonEvaluator
+from zarathustra.formats.versions import EVALUATOR_12, EVALUATOR_13
+from zarathustra.scoring.owner_code.packed.rules import RULES
+from zarathustra.scoring.owner_code.packed.stubs import StubUsedError
 from zarathustra.scoring.owner_code.profiling import Profile, Times
 from zarathustra.sdk.evaluation.durability import list_warnings
 
@@ -68,3 +71,12 @@ def test_tight_limit_gets_a_warning_if_episodes_differ_in_length():
 )
 def test_sympy_is_told_apart_from_the_owners_own_eval(reward, rules):
     assert [finding.rule for finding in check_execution(lambda: reward(MARKERS[0]))] == rules
+
+
+def test_alarm_of_math_verify_is_ignored_only_by_the_format_for_text():
+    signal = RULES[EVALUATOR_13].create_stub("signal")
+    signal.signal(signal.SIGALRM, signal.getsignal(signal.SIGALRM))
+    assert signal.alarm(5) == 0
+    for use in (signal.raise_signal, RULES[EVALUATOR_12].create_stub("signal").alarm):
+        with pytest.raises(StubUsedError):
+            use(5)

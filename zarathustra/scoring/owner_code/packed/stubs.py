@@ -56,6 +56,17 @@ def create_abstract_stub(module: str) -> Stub:
     return AbstractStub(module, (), names)
 
 
+def create_language_stub(module: str) -> Stub:
+    """Return a stub of `evaluator/13`. That of `signal` takes an alarm, as Math-Verify sets one, which never rings.
+
+    A timeout would make a score depend on the operator's speed. The round's own limit ends code that hangs.
+    """
+    if module != "signal":
+        return create_abstract_stub(module)
+    alarm = {"SIGALRM": 14, "getsignal": lambda _number: 0, "signal": lambda *_: 0, "alarm": lambda _seconds: 0}
+    return AbstractStub(module, (), {"_stubbed_module": module, **alarm})
+
+
 def _get_size(c_type: object) -> object:
     if not isinstance(c_type, Stub) or "_size" not in vars(c_type):
         raise StubUsedError("ctypes")

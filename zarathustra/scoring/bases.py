@@ -79,7 +79,7 @@ class BaseFolder:
 
     def list_bases(self) -> list[PinnedBase]:
         """Return the bases that have a readable manifest here, without verifying their files."""
-        bases = []
+        bases: list[PinnedBase] = []
         for path in sorted(self.root.glob(f"[0-9a-f]*/{MANIFEST}")) if self.root else ():
             with suppress(OSError, Invalid):
                 bases += read_manifest(path.parent).bases

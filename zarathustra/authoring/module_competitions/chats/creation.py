@@ -43,6 +43,7 @@ from zarathustra.formats.strict_json import encode_document
 from zarathustra.runtime.network_file import DEFAULT_MAX_TFLOP, TFLOP
 from zarathustra.scoring.engines import build_graph
 from zarathustra.scoring.holdout import score_blocks
+from zarathustra.scoring.language.backends import Losses
 from zarathustra.sdk.bases import prepare_base
 from zarathustra.sdk.competitions.sealing import load_secrets
 from zarathustra.sdk.network.client import OpenReader
@@ -164,7 +165,8 @@ def _compare_with_transformers(
 ) -> str:
     """Return both implementations' loss on the validation chats as a note. Raises Invalid if they differ."""
     options.progress("scoring the validation chats in transformers")
-    decoder, losses = TransformersDecoder(base.load_in_transformers()), []
+    decoder = TransformersDecoder(base.load_in_transformers())
+    losses: list[Losses] = []
     for chat in chats:
         losses += decoder.losses([chat.tokens.tolist()], [chat.mask.tolist()])
         report_rounds(len(losses), len(chats))

@@ -63,7 +63,7 @@ def validate_source(source: object, name: str) -> None:
 
 def read_chats(source: Any, name: str, codec: TextCodec) -> list[Chat]:
     """Read and tokenize the rows of the argument `name`. Raises Invalid(BAD_DATA) with the place of a bad row."""
-    chats = []
+    chats: list[Chat] = []
     for place, row in _iter_rows(source, name):
         if len(chats) == MAX_ROWS:
             raise refuse(f"`{name}` has more than {MAX_ROWS:,} rows: pass a sample")

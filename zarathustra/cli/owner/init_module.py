@@ -76,7 +76,7 @@ def module_options(command: Callable[..., None]) -> Callable[..., None]:
             multiple=True,
             metavar="NAME",
             help="With --module: a module or package of yours that the test imports. Repeatable. It is "
-            "published, and so are the pure-Python libraries that the test needs. For only those, pass ''.",
+            "published, and so are the pure-Python libraries that the test needs.",
         ),
         environment_options,
         click.option(

@@ -15,6 +15,7 @@ from zarathustra.core.config_files import tidy_json
 from zarathustra.core.errors import Invalid
 from zarathustra.files.user_files import read_text
 from zarathustra.formats.architecture import ENGINES
+from zarathustra.formats.language_model import ARCHITECTURE_6
 from zarathustra.formats.metrics import METRICS
 from zarathustra.formats.ops.operations import OPERATIONS
 from zarathustra.formats.strict_json import parse_object
@@ -54,6 +55,8 @@ def read_document(path: Path, *, max_bytes: int) -> bytes:
 
 def normalize_document(raw: bytes, document: Mapping[str, Any]) -> bytes:
     """Normalize the keywords, numbers and URLs of a JSON document. Return `raw` itself if nothing changes."""
+    if document.get("format") == ARCHITECTURE_6:  # its config must keep the pinned hash, and so its last line break
+        return raw
     tidy = _normalize_value(document, "")
     if list(_iter_values(tidy)) == list(_iter_values(document)):
         return raw

@@ -69,7 +69,9 @@ def _cache(tmp_path_factory):
 
 @pytest.fixture(scope="module")
 def base(kit, tmp_path_factory):
-    return write_tiny_base(tmp_path_factory.mktemp("base") / "tiny")
+    config = write_tiny_base(tmp_path_factory.mktemp("base") / "tiny") / "config.json"
+    config.write_text(f"{config.read_text()}\n")  # as transformers ends it
+    return config.parent
 
 
 def create(root, module, source=TASKS, **options):

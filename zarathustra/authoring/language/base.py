@@ -1,6 +1,6 @@
 """The base of a project: pins a model's name or a peft model's base, and runs it in transformers for comparison."""
 
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from importlib import import_module
 from pathlib import Path
@@ -10,15 +10,18 @@ import numpy as np
 import torch
 
 from zarathustra.core.errors import Invalid
+from zarathustra.core.findings import Finding, Rule
 from zarathustra.core.reasons import Reason
 from zarathustra.files.lora import build_empty_adapter, encode_adapter
 from zarathustra.formats.language_model import MAX_WORK, PinnedModel
 from zarathustra.formats.pinned_base import CONFIG
 from zarathustra.scoring.language.backends import Losses, Mask, Tokens
+from zarathustra.scoring.language.decoders import open_decoder
 from zarathustra.sdk.bases import pin_base
 from zarathustra.sdk.training.peft_models import attach_adapter, load_base, require_libraries
 
 DEFAULT_RANK: Final = 16
+LOSS_TOLERANCE: Final = 0.01  # in nats, and relative; two orders of summation differ by far less
 
 
 @dataclass(frozen=True)
@@ -76,6 +79,20 @@ class TransformersDecoder:
             losses = torch.nn.functional.cross_entropy(logits[counts], ids[1:][counts], reduction="none")
             found.append(losses.numpy().astype(np.float64))
         return found
+
+
+def check_losses(base: OwnBase, transformers: TransformersDecoder, texts: Sequence[Tokens]) -> Iterator[Finding]:
+    """Check that operators compute the same model, which equal scores do not show if it solves nothing."""
+    masks = [[place > 0 for place in range(len(text))] for text in texts]
+    decoder = open_decoder(base.model, base.adapter, max_length=max(map(len, texts)))
+    expected, found = (np.concatenate(backend.losses(texts, masks)) for backend in (transformers, decoder))
+    if not np.allclose(found, expected, rtol=LOSS_TOLERANCE, atol=LOSS_TOLERANCE):
+        yield Finding(
+            Rule.OPERATORS_DISAGREE,
+            f"On your texts, a token's loss in transformers differs from the operators' by up to "
+            f"{np.abs(found - expected).max():.3g}, so they compute another model.",
+            "Pass the model with its `tokenizer`, so that it is traced.",
+        )
 
 
 def pin_own_base(module: Any, rank: int | None) -> OwnBase:

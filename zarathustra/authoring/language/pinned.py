@@ -33,7 +33,7 @@ from zarathustra.authoring.continuous.trial import (
 )
 from zarathustra.authoring.continuous.wrapper import Wrapper
 from zarathustra.authoring.language import sizing
-from zarathustra.authoring.language.base import OwnBase, TransformersDecoder, pin_own_base
+from zarathustra.authoring.language.base import OwnBase, TransformersDecoder, check_losses, pin_own_base
 from zarathustra.authoring.language.evaluator import adapt_options, describe_test, get_declared_budget, write_test
 from zarathustra.authoring.language.tokenizer import load_tokenizer
 from zarathustra.authoring.language.trial_run import TextTask, TrialRun, run_trial, validate_arguments
@@ -58,6 +58,7 @@ from zarathustra.formats.token_budget import (
 )
 from zarathustra.formats.work import Effort
 from zarathustra.runtime.network_file import DEFAULT_MAX_TFLOP
+from zarathustra.scoring.language.backends import split
 from zarathustra.scoring.language.rounds import LanguageTest
 from zarathustra.scoring.owner_code.decoder_calls import DecoderCallHandler
 from zarathustra.sdk.bases import prepare_base
@@ -147,15 +148,15 @@ async def _build_artefacts(
     file, budget = write_test(run, test), get_declared_budget(test)
     validate_evaluator(file, options)
     selection, about = Selection(options.packages or (), file.path), write_metadata(folder, file, options)
+    prepare_base(base.model.base, base.source)
     options.progress("scoring it in transformers")
-    trial = _score_in_transformers(base, file, budget, options)
+    trial = _score_in_transformers(base, file, budget, options, findings)
     findings += check_variety(trial)
     objective = build_objective(None, options, trial.baseline.mean)
     objective = replace(objective, has_fixed_direction=not test.has_own_evaluate, sample_name=options.sample_name)
     scale, about_goal = choose_scale(trial.baseline, objective, get_batching(ROUNDS).size)
     findings += about_goal
 
-    prepare_base(base.model.base, base.source)
     options.progress("packing what the evaluator imports")
     architecture = encode_language_architecture(replace(base.model, max_work=_compute_work(base.model, test)))
     settings = {**(file.settings or {}), ROUND_TOKENS: budget.tokens, TEXT_TOKENS: budget.length}
@@ -169,17 +170,26 @@ async def _build_artefacts(
     return artefacts, trial
 
 
-def _score_in_transformers(base: OwnBase, file: OwnFile, budget: Budget, options: ContinuousOptions) -> TorchTrial:
+def _score_in_transformers(
+    base: OwnBase, file: OwnFile, budget: Budget, options: ContinuousOptions, findings: list[Finding]
+) -> TorchTrial:
     decoder, seed = TransformersDecoder(base.load_in_transformers()), Seed(secrets.token_bytes(32))
     handler = DecoderCallHandler(decoder, base.model.config.vocabulary, budget, options.torch_rounds)
-    rounds = []
+    rounds, texts = [], list[list[int]]()
     for number in range(options.torch_rounds):
-        rounds.append(_run_round(file, handler, get_round_key(seed, number), options.metric))
+        trial_round, read = _run_round(file, handler, get_round_key(seed, number), options.metric)
+        rounds.append(trial_round)
+        texts += [text for text in read if len(text) > 1][:1]
         report_rounds(len(rounds), options.torch_rounds)
+    if texts:
+        findings += check_losses(base, decoder, texts)
     return TorchTrial(seed, rounds)
 
 
-def _run_round(file: OwnFile, handler: DecoderCallHandler, key: bytes, metric: str | None) -> TrialRound:
+def _run_round(
+    file: OwnFile, handler: DecoderCallHandler, key: bytes, metric: str | None
+) -> tuple[TrialRound, list[list[int]]]:
+    """Run a round, and also return the texts that it gave the model."""
     calls, started = list[Sequence[Any]](), time.thread_time()
 
     def call(*arrays: Any) -> Any:
@@ -191,7 +201,8 @@ def _run_round(file: OwnFile, handler: DecoderCallHandler, key: bytes, metric: s
         return parse_result(names["evaluate"](call, rng), metric)
 
     result, seconds = file.run_seeded(key, evaluate), time.thread_time() - started
-    return TrialRound(
+    texts = [text.tolist() for _, tokens, lengths, *_ in calls for text in split(tokens, lengths)]
+    trial_round = TrialRound(
         values=average_samples(result),
         rows=[len(lengths) for _, _, lengths, *_ in calls] or [0],
         seconds=seconds,
@@ -201,6 +212,7 @@ def _run_round(file: OwnFile, handler: DecoderCallHandler, key: bytes, metric: s
         needs_adapter=False,
         extremes=(float(result.min()), float(result.max())),
     )
+    return trial_round, texts
 
 
 async def _score_and_save(

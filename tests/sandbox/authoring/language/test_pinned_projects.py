@@ -14,6 +14,7 @@ import torch
 import zarathustra
 from tests.kit.bases import write_tiny_base
 from zarathustra.authoring.continuous.trial import get_round_key
+from zarathustra.authoring.language.base import TransformersDecoder, check_losses, pin_own_base
 from zarathustra.core.errors import Retry
 from zarathustra.core.reasons import Reason
 from zarathustra.files.arrays import encode_data_set
@@ -190,6 +191,14 @@ def test_mistakes_are_refused_before_anything_is_written(base, tmp_path):
         with pytest.raises(zarathustra.Invalid, match=message):
             create(tmp_path, module, source, **options)
         assert not (tmp_path / "project").exists()
+
+
+def test_model_that_operators_compute_differently_is_found(project, base):
+    own, texts = pin_own_base(base, rank=1), [list(range(2, 20))]
+    model = own.load_in_transformers()
+    assert list(check_losses(own, TransformersDecoder(model), texts)) == []
+    model.model.norm.weight.data *= 1.1
+    assert [finding.rule for finding in check_losses(own, TransformersDecoder(model), texts)] == ["operators-disagree"]
 
 
 @pytest.mark.slow

@@ -65,7 +65,7 @@ def build_invalid_probes(architecture: bytes, initial: bytes) -> Mapping[str, by
 
 def _change_adapter(model: PinnedModel, adapter: bytes, factor: float) -> bytes:
     """Multiply an adapter's update by `factor`."""
-    tensors = {}
+    tensors: dict[str, NDArray[np.float32]] = {}
     for module, lora in parse_adapter(adapter, get_adapter_rules(model)).modules.items():
         first, second = (f"base_model.model.{module}.lora_{name}.weight" for name in "AB")
         tensors |= {first: lora.a, second: lora.b * np.float32(factor)}

@@ -33,7 +33,7 @@ CONFIG = {
 def write_tiny_base(folder: Path, seed: int = 0, **settings) -> Path:
     """Write the base's files. `settings` replace those of its `config.json`, and do not change the weights."""
     folder.mkdir(parents=True)
-    (folder / "config.json").write_text(json.dumps(CONFIG | settings))
+    (folder / "config.json").write_text(json.dumps(CONFIG | settings, indent=2) + "\n")
     (folder / "README.md").write_text("---\nlicense: mit\n---\n")
     _write_tokenizer(folder)
     config, random = parse_config(json.dumps(CONFIG).encode()), np.random.default_rng(seed)

@@ -145,8 +145,8 @@ class Reason(Enum):
     BASE_UNAVAILABLE = _evaluation(
         "base_unavailable",
         "base model unavailable",
-        "The project's base model is missing or damaged on this machine, or its tokenizer gives other tokens here. That "
-        "is no verdict, and an operator abstains. Run `zarathustra base add` with the base's name.",
+        "The project's base model is missing or damaged on this machine, or its tokenizer gives other tokens here. "
+        "That is no verdict, and an operator abstains. Run `zarathustra base add` with the base's name.",
     )
     NO_GPU = _evaluation(
         "no_gpu",

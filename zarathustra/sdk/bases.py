@@ -5,9 +5,10 @@ Only safetensors files, JSON files, the chat template and the card's licence are
 """
 
 import asyncio
+import hashlib
 import re
 import shutil
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from pathlib import Path
 from typing import Final
@@ -29,7 +30,7 @@ from zarathustra.formats.pinned_base import (
     list_missing_files,
 )
 from zarathustra.scoring.bases import MANIFEST, BaseFolder, Manifest, get_base_folder, hash_file, read_manifest
-from zarathustra.scoring.decoder.base import LAYOUT, prepare_weights
+from zarathustra.scoring.decoder.base import LAYOUT, list_shards, prepare_weights
 from zarathustra.system.atomic_files import SHARED, lock_folder, replace_file
 from zarathustra.telemetry.status_line import report_step, reporting_substep, show_detail
 
@@ -93,14 +94,18 @@ def pin_base(name: str | Path, revision: str | None = None, *, cache: Path | Non
     if missing := list_missing_files(files):
         cure = "Load it with transformers, and call `save_pretrained` on the model and its tokenizer"
         raise Invalid(Reason.BAD_ARGUMENT, f"{name} has no {' and no '.join(missing)}. {cure}").with_own_remedy()
+    if unpinned := [shard for shard in list_shards(folder) if shard not in files]:
+        raise Invalid(Reason.BAD_ARGUMENT, f"{name} needs {unpinned[0][:64]}, which is missing or has an unusual name")
+    if commit:
+        _require_unchanged_cache(folder, files)
     return PinnedBase(repository, commit, _read_license(folder), files), folder
 
 
-def download_base(base: PinnedBase, *, cache: Path | None = None) -> Path:
+def download_base(base: PinnedBase) -> Path:
     """Return a folder with a pinned base's verified files, which transformers can load. Raises Invalid or Retry."""
     if not base.commit:
         raise _describe_local_base(base.name)
-    folder = _download(base.repository, base.commit, list(base.files), cache)
+    folder = _download(base.repository, base.commit, list(base.files), None)
     verify_files(base, folder)
     return folder
 
@@ -180,6 +185,25 @@ def _validate_config(folder: Path) -> None:
     if not (folder / CONFIG).is_file():
         raise Invalid(Reason.BAD_ARGUMENT, f"the base model has no {CONFIG}. For a peft adapter, name its base instead")
     parse_config(read_file(folder / CONFIG, max_bytes=MAX_CONFIG_BYTES))
+
+
+def _require_unchanged_cache(snapshot: Path, checksums: Mapping[str, str]) -> None:
+    """Raise Invalid if a downloaded file was edited or damaged. Operators would get other files under the same name.
+
+    The cache links each file to a blob that is named by the Hub's hash: SHA-256 for a large file, or else Git's id.
+    """
+    for name, checksum in checksums.items():
+        blob = (snapshot / name).resolve()
+        is_named_by_hash = re.fullmatch("[0-9a-f]{40}|[0-9a-f]{64}", blob.name)
+        if is_named_by_hash and blob.name != checksum and blob.name != _compute_git_id(blob):
+            why = f"your cached copy of {name} differs from the one on the Hub"
+            raise Invalid(Reason.BAD_DATA, f"{why}. Delete {blob}, and try again").with_own_remedy()
+
+
+def _compute_git_id(path: Path) -> str:
+    header = b"blob %d\0" % path.stat().st_size
+    with path.open("rb") as file:
+        return hashlib.file_digest(file, lambda: hashlib.sha1(header, usedforsecurity=False)).hexdigest()
 
 
 def _list_model_files(folder: Path) -> list[Path]:

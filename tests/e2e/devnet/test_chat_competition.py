@@ -7,6 +7,7 @@ import sys
 from datetime import UTC, datetime
 from pathlib import Path
 
+import aiohttp
 import pytest
 from rich.console import Console
 
@@ -139,6 +140,7 @@ async def hold_competition(directory: Path, base: str, folder: Path, adapter: Pa
                 )
                 while not int(await devnet.rpc.call("eth_getBalance", WALLET, "latest"), 16):
                     await asyncio.sleep(BLOCK_SECONDS)
+            await check_website(f"{devnet.portal_url}/projects/{project.project_id}", folder)
             boards = await asyncio.to_thread(project.fetch_leaderboards)
             files, *_ = await asyncio.to_thread(
                 entrant.read, lambda reader: fetch_hub_files(reader, project.project_id)
@@ -148,6 +150,13 @@ async def hold_competition(directory: Path, base: str, folder: Path, adapter: Pa
     (winner,) = boards.final.rows
     assert (winner.is_winner, winner.evidence) == (True, Evidence.VERIFIED)
     return boards.measure.to_value(winner.score)
+
+
+async def check_website(url: str, folder: Path) -> None:
+    async with aiohttp.ClientSession(raise_for_status=True) as session, session.get(url) as response:
+        page = await response.text()
+    folder.with_name("project.html").write_text(page)
+    assert "train.jsonl" in page
 
 
 def enter(entrant: zarathustra.Zarathustra, project_id: int, folder: Path, adapter: Path) -> None:

@@ -1,5 +1,6 @@
 """Tests of pinning, preparing and verifying base models. A local folder stands in for the Hub."""
 
+import hashlib
 import json
 import shutil
 from dataclasses import replace
@@ -73,6 +74,27 @@ def test_unsupported_model_is_refused_before_its_weights_are_downloaded(source: 
     with pytest.raises(Invalid, match="model_type = 'mamba'"):
         pin_base("acme/tiny")
     assert downloads == ["config.json"]
+
+
+@pytest.mark.parametrize("name", ["tokenizer_config.json", "model.safetensors"])
+def test_edited_file_in_the_cache_is_not_pinned_under_the_hubs_name(name, source, tmp_path, monkeypatch) -> None:
+    content = (source / name).read_bytes()
+    git_id = hashlib.sha1(b"blob %d\0%b" % (len(content), content), usedforsecurity=False).hexdigest()
+    snapshot = source.rename(tmp_path / COMMIT)
+    blob = (snapshot / name).rename(tmp_path / (git_id if name.endswith(".json") else hash_file(snapshot / name)))
+    (snapshot / name).symlink_to(blob)
+    monkeypatch.setattr("huggingface_hub.snapshot_download", lambda *_, **__: snapshot)
+    assert pin_base("acme/tiny")[0].name == NAME
+    blob.write_bytes(content + b" ")
+    with pytest.raises(Invalid, match=f"cached copy of {name} differs"):
+        pin_base("acme/tiny")
+
+
+def test_weights_outside_the_pinned_files_are_refused(source: Path) -> None:
+    (source / "model.safetensors").rename(source / "model-00001-of-00002.safetensors")
+    (source / "model.safetensors.index.json").write_text('{"weight_map": {"lm_head": "consolidated.safetensors"}}')
+    with pytest.raises(Invalid, match=r"needs consolidated\.safetensors"):
+        pin_base(source)
 
 
 def test_model_without_safetensors_is_refused_by_name(source: Path) -> None:

@@ -159,7 +159,7 @@ def _map(descriptor: int) -> bytes:
 def _map_checkpoint(folder: Path) -> Tensors:
     """Map the tensors of the files that transformers would load."""
     tensors: Tensors = {}
-    for name in _list_shards(folder):
+    for name in list_shards(folder):
         if not (folder / name).is_file():
             raise Invalid(Reason.BAD_DATA, f"the base has no {name}")
         with (folder / name).open("rb") as file:
@@ -168,7 +168,8 @@ def _map_checkpoint(folder: Path) -> Tensors:
     return tensors
 
 
-def _list_shards(folder: Path) -> list[str]:
+def list_shards(folder: Path) -> list[str]:
+    """Return the names of the files from which transformers would load a model's weights."""
     single, index = folder / "model.safetensors", folder / "model.safetensors.index.json"
     if single.exists() or not index.exists():
         return [single.name]

@@ -33,9 +33,9 @@ def describe_scoring(
     }
     if prepared.trial.highest_loss < float("inf"):
         notes["limits"] += f"; your LOSS_RANGE caps each value at {prepared.trial.highest_loss:g}"
-    if (compared := len(prepared.trial.rounds)) < len(scores):
+    if len(prepared.trial.rounds) < len(scores):
         overall = measure.to_value(measure.average(scores))
-        notes["baseline"] += f", in {compared} rounds; operators find {overall:.6g} in {len(scores)}"
+        notes["baseline"] += f"; {overall:.6g} in {len(scores)} rounds"
     if size.repetition.runs > 1:
         notes["repeats"] = f"a round runs your small test {size.repetition.runs:,} times"
     if prepared.file.settings is None:  # otherwise the evaluator is generated, and its owner cannot change them

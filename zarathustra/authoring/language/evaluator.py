@@ -78,14 +78,14 @@ def describe_test(test: LanguageTest, rounds: int) -> dict[str, str]:
         limits = f"a round has up to {budget.tokens:,} tokens, in texts of up to {budget.length:,}"
         return {"text": f"{limits}. Answers beyond that are cut; ROUND_TOKENS and TEXT_TOKENS in your file allow more"}
     low, high = test.reward_range
-    scored = f"the mean reward, from {low:g} to {high:g}, of greedy answers of up to {test.max_new_tokens} tokens"
+    scored = f"the mean reward, {low:g} to {high:g}, of answers of up to {test.max_new_tokens} tokens"
     if test.is_exact:
         scored = "the share that greedy generation answers exactly"
     notes = {
         "text": f"a round has {test.prompts:,} prompts, in texts of up to {budget.length} tokens",
         "score": scored,
         "provable gain": f"{describe_provable_gain(test.prompts, rounds)}. More PROMPTS prove smaller gains",
-        "training": "contributors get your tokenizer, and rows of text from `zarathustra.generate_tasks`",
+        "training": "contributors get your tokenizer, and rows of text",
     }
     if test.is_exact and test.graph and not test.graph.is_causal:
         notes["passes"] = "one for each token of an answer, because other weights might let a token see later ones"

@@ -238,7 +238,7 @@ def test_progress_and_warnings_are_printed_and_an_unused_tensor_is_only_noted(cr
 
     assert "scoring it in torch: round 1 of 16" in capsys.readouterr().err
     assert draft.notes["unused"] == "the score does not depend on spare"
-    assert printed == [f"Warning: {NO_NETWORK}"]
+    assert printed == [f"Warning: {NO_NETWORK.describe()}"]
 
 
 def test_conversion_that_changes_the_score_is_refused(create, monkeypatch):

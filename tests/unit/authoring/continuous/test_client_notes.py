@@ -355,7 +355,8 @@ def test_module_that_fails_to_save_is_published_with_a_warning():
         def save_pretrained(self, folder):
             raise OSError("no space left")
 
-    assert "submit the module itself" in next(check_saving(module := Failing(4, 4), convert(module))).message
+    module = Failing(4, 4)
+    assert "submit the module itself" in next(check_saving(module, convert(module))).message
 
 
 def test_owner_can_start_from_a_saved_folder(tmp_path):

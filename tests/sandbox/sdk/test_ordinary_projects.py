@@ -29,6 +29,7 @@ from tests.kit.pages import COMMAND, save_scripts
 from tests.kit.paths import ROOT
 from zarathustra.authoring.continuous.creation import NO_NETWORK
 from zarathustra.cli.main import cli
+from zarathustra.core.findings import Rule
 from zarathustra.sdk.evaluation.soundness import SOLVES_NOTHING
 from zarathustra.sdk.publishing.folders import PUBLIC_DATA
 from zarathustra.telemetry.user_warnings import print_warnings, warn_user
@@ -37,6 +38,8 @@ pytestmark = pytest.mark.usefixtures("model_packages")
 
 PERTURBED_COPY = "A perturbed copy of the baseline"
 FEW_ERRORS = "At the goal, a test batch has only about 1.3 errors"
+# These warn of a job's barely trained baseline, and not of a choice that creation has made.
+ABOUT_THE_JOB = {Rule.UNTRAINED_MODEL_WINS, Rule.SOLVES_NOTHING}
 
 
 class Job(NamedTuple):
@@ -44,15 +47,15 @@ class Job(NamedTuple):
 
     create: Callable[[], None]
     warnings: Sequence[str]
-    check_warnings: Sequence[str]
+    check_warnings: Sequence[str] | None  # None if `check` may have any warning of ABOUT_THE_JOB
 
 
 JOBS: dict[str, Job] = {}
 
 
-def job(*warnings, check=()):
+def job(*warnings, check=None):
     def register(create):
-        JOBS[create.__name__] = Job(create, warnings, list(check))
+        JOBS[create.__name__] = Job(create, warnings, check)
         return create
 
     return register
@@ -121,13 +124,13 @@ def imitate(module, teacher, inputs, steps=200):
     return fit(module, lambda: (module(x) - teacher(x)).square().mean(), steps)
 
 
-@job()
+@job(check=[])
 def readme():
     save_scripts(read("README.md"))
     run_until_publishing(Path("market.py").read_text(encoding="utf-8"))
 
 
-@job()
+@job(check=[])
 def tutorial():
     save_scripts(page := read("docs/tutorial.md"))
     command = next(line for line, _ in COMMAND.findall(page) if "project init" in line)
@@ -139,7 +142,7 @@ def tutorial():
         warn_user(" ".join(warning.split()))
 
 
-@job()
+@job(check=[])
 def demo():
     create_kepler(Path("kepler"))
 
@@ -175,7 +178,7 @@ def teacher_in_data():
     create(module, source, data={"teacher": teacher}, metric="r2", goal=0.9999)
 
 
-@job()
+@job(check=[])
 def own_package():
     Path("optics").mkdir()
     Path("optics/glass.yaml").write_text("index: 1.5\n", encoding="utf-8")
@@ -369,7 +372,7 @@ def build_language_model():
     return kit, tokenizer, kit.build_model(tokenizer)
 
 
-@job(SOLVES_NOTHING.message, check=[SOLVES_NOTHING.message])  # The model is random, and gets no sum right.
+@job(SOLVES_NOTHING.message)  # The model is random, and gets no sum right.
 def sums_of_the_reference():
     _, tokenizer, model = build_language_model()
     source = find_code("docs/reference/continuous.md", "def tasks")
@@ -430,4 +433,7 @@ def test_correct_project_is_accepted_with_only_true_warnings(name, tmp_path, mon
     (terms,) = tmp_path.glob("*/terms.toml")
     monkeypatch.setattr(secrets, "token_bytes", Random(1).randbytes)
     report = zarathustra.check_project(terms.parent)
-    assert abbreviate(report.warnings, expected_of_check) == expected_of_check
+    if expected_of_check is None:
+        assert [finding for finding in report.findings if finding.rule not in ABOUT_THE_JOB] == []
+    else:
+        assert abbreviate(report.warnings, expected_of_check) == expected_of_check

@@ -4,7 +4,7 @@
 
 The model has a random LoRA on all projections. The chats have one system prompt, and their questions and answers are
 paragraphs of Python's language reference, so their lengths vary. transformers generates for all prompts in one batch.
-It computes the loss twice: in padded batches of eight, as its Trainer does, and one chat at a time, which is faster.
+It computes the loss twice: in padded batches of eight, as its Trainer does, and one chat at a time, without padding.
 Each time is the shortest of the repeats, and the contenders take turns.
 """
 

@@ -81,12 +81,12 @@ OPTIONS: Final[Mapping[str, Sections]] = {
         "A continuous project from your PyTorch model": (
             "--module --evaluator --packages --weights --goal --higher-is-better --best --reward --duration"
         ),
-        "Generated text as its test, with --tokenizer": "--max-new-tokens",
+        "A language model": "--max-new-tokens --rank",
         "A Gymnasium environment as its test": "--env --vec-normalize --episodes --max-steps --sample-actions "
         "--differs-from-training",
         "A competition for your PyTorch model": (
             "--test --validation --loss --call --class-name --labels --ignore-index --ordered --unproven --hosted-at "
-            "--rank --force"
+            "--force"
         ),
         "A competition or a class from your data": "--data --target --deadline --invited --entries --after",
         "Prize": "--prize --guaranteed --full-gain",

@@ -32,7 +32,7 @@ Rule = tuple[bool, Sequence[str], str]  # whether it applies, the options that i
 
 MODULE_OPTIONS: Final = (
     *("module", "evaluator", "weights", "goal", "higher_is_better", "best", "reward", "duration"),
-    *("packages", "max_new_tokens", "call", "env", *ENVIRONMENT_OPTIONS),
+    *("packages", "max_new_tokens", "rank", "call", "env", *ENVIRONMENT_OPTIONS),
 )
 SHARED_OPTIONS: Final = ("metric", "licence", "after", "accept")
 TEST_OPTIONS: Final = (
@@ -131,7 +131,7 @@ def module_options(command: Callable[..., None]) -> Callable[..., None]:
             "--rank",
             type=click.IntRange(1),
             metavar="COUNT",
-            help="With --test and chats: the highest rank of an entry's LoRA adapter. By default 16.",
+            help="With a language model's name: the highest rank of an entry's LoRA adapter. By default 16.",
         ),
         click.option("--validation", type=FILE, help="With --test: public rows on which your model was not trained."),
         click.option(
@@ -262,7 +262,7 @@ def init_from_module(folder: Path, given: Mapping[str, Any], network: Network | 
         options = ContinuousOptions(**settings, source=source, accepted=parse_accept(given.get("accept")))
         if given.keys() & {"tokenizer", "max_new_tokens"}:
             tokenizer = load_tokenizer(given["tokenizer"]) if "tokenizer" in given else None
-            task = TextTask(given["evaluator"], tokenizer, given.get("max_new_tokens"))
+            task = TextTask(given["evaluator"], tokenizer, given.get("max_new_tokens"), given.get("rank"))
             return run_interruptibly(create_language_project(folder, model, task, options, network))
         return run_interruptibly(create_from_model(folder, model, None, test, options, network))
 

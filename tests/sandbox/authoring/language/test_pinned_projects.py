@@ -10,11 +10,13 @@ from importlib import import_module
 import numpy as np
 import pytest
 import torch
+from click.testing import CliRunner
 
 import zarathustra
 from tests.kit.bases import write_tiny_base
 from zarathustra.authoring.continuous.trial import get_round_key
 from zarathustra.authoring.language.base import TransformersDecoder, check_losses, pin_own_base
+from zarathustra.cli.owner.init import init
 from zarathustra.core.errors import Retry
 from zarathustra.core.reasons import Reason
 from zarathustra.files.arrays import encode_data_set
@@ -117,6 +119,16 @@ def test_summary_has_both_scores_and_the_folder_has_no_base(project):
     assert not files.base
     assert len(files.parameters) < 1024
     assert zarathustra.generate_tasks(root / "project", 1)[0]["completion"] == [{"role": "assistant", "content": "77"}]
+
+
+@pytest.mark.slow
+def test_command_line_takes_a_base_and_a_rank(base, tmp_path):
+    (tmp_path / "task.py").write_text(TASKS)
+    command = f"{tmp_path}/project --module {base} --evaluator {tmp_path}/task.py --goal 2 --rank 4".split()
+    assert "--rank needs a language model" in CliRunner().invoke(init, command).output
+    result = CliRunner().invoke(init, [*command, "--max-new-tokens", "3"], catch_exceptions=False)
+    assert result.exit_code == 0, result.output
+    assert load_artefacts(tmp_path / "project").spec.pinned_model.rank == 4
 
 
 def test_adapter_of_another_rank_has_the_score_of_peft_and_so_has_its_export(kit, project, base, tmp_path):

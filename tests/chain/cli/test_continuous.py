@@ -74,7 +74,7 @@ async def won(run, market, tmp_path):
     (tmp_path / "saved").mkdir()  # as by `save_pretrained`
     for name in ("winner.safetensors", "saved/model.safetensors"):
         (tmp_path / name).write_bytes(WINNER)
-    await run("ada", "submission submit 2 saved --force")
+    await run("ada", "submission submit 2 saved --force --accept model-fits-in-scores")
     champion, challenger = map(build_artefacts().spec.measure.to_score, (1, GOAL / 100))
     verdict = replace(IMPROVED, champion_score=champion, challenger_score=challenger)
     await certify_and_publish(market, load_network(tmp_path / "network.json"), verdict)

@@ -21,6 +21,7 @@ from zarathustra.sdk.network.client import open_client
 
 pytest_plugins = ["tests.kit.chain.anvil_fixture"]
 
+SUBMIT = "submission submit 2 entry.safetensors --force --accept model-fits-in-scores"
 MARKUP = '<img src=x> ![a](https://example.org) **b** `c` &amp; | " : \\ 🎉 #'
 
 
@@ -35,7 +36,7 @@ class Market:
 
     async def win(self, account, before, after):
         (self.folder / "entry.safetensors").write_bytes(build_model(after))
-        await run_command(self.folder, account, "submission", "submit", "2", "entry.safetensors", "--force")
+        await run_command(self.folder, account, *SUBMIT.split())
         champion, challenger = map(build_artefacts().spec.measure.to_score, (before, after))
         verdict = replace(IMPROVED, champion_score=champion, challenger_score=challenger)
         return (await certify_and_publish(self.market, self.network, verdict)).task_id

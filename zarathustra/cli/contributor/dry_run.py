@@ -13,7 +13,7 @@ from zarathustra.cli.json_fields import add_amounts, describe_metric, to_proven_
 from zarathustra.cli.output import echo_warning
 from zarathustra.cli.running import read
 from zarathustra.cli.trust import trust_owner_option
-from zarathustra.core.findings import decide_and_warn
+from zarathustra.core.findings import Refusal, decide_and_warn
 from zarathustra.core.formatting.amounts import ETH, Token
 from zarathustra.core.outcomes import SCORED, Outcome
 from zarathustra.core.types import ProjectId, Wei
@@ -57,7 +57,12 @@ def dry_run(
     steps = Steps(as_json=True)  # it only collects the scores, which become one of the rows below
     with reporting_progress("downloading the project and scoring the file"), redirect_stdout(sys.stderr):
         model = read(network, lambda reader: prepare_model(reader, project_id, parameters, steps))
-        decide_and_warn(model.findings, parameters.accepted, echo_warning)
+        try:
+            decide_and_warn(model.findings, parameters.accepted, echo_warning)
+        except Refusal as refusal:
+            if model.check:  # its row below is never reached
+                refusal.add_note(f"The model has {model.check.describe()}.")
+            raise
         content = model.content
         trial = read(
             network, lambda reader: try_and_place(reader, ProjectId(project_id), content, trust_owner=trust_owner)

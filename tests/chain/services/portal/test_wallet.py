@@ -221,10 +221,12 @@ async def test_better_model_is_revealed_once_and_its_reward_withdrawn(scene: Sce
         await user.submit(save({**load(MODEL), "frozen": np.zeros(frozen_size, np.float32)}))
         await user.finish(result="zarathustra submission dry-run 1 file --save entry.safetensors")
     await user.submit(MODEL)
+    await user.inspect("Anybody can read it, even if it earns nothing")
+    await user.confirm(ACCEPT_PLAIN)
     await user.is_told("zarathustra submission dry-run 1")
     await user.inspect("You lose the whole bond if")
     assert not user.wallet.sent
-    await user.finish(ACCEPT_PLAIN, "Pay the bond", "Reveal the entry", result="Submission 1 is revealed")
+    await user.finish("Pay the bond", "Reveal the entry", result="Submission 1 is revealed")
     assert await scene.market.artefacts.fetch(compute_cid(MODEL), max_bytes=len(MODEL)) == MODEL
 
     await scene.market.certify(IMPROVED)

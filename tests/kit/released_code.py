@@ -10,6 +10,7 @@ from tests.kit.paths import ROOT
 LAST_RELEASE = "c868d821"
 LAST_UNCAPPED = "1a8cd756"  # release 0.8.0, which tests run only to create stored state
 TAG_0_8 = "0.8.0.dev0"  # of its image
+KERNELS = "zarathustra/scoring/float32/lib"
 
 
 def extract_release_0_8(folder: Path) -> Path:
@@ -20,9 +21,19 @@ def extract_release_0_8(folder: Path) -> Path:
 def extract_runnable_release(commit: str, folder: Path) -> Path:
     """Extract all of a release, with this checkout's kernels and programs."""
     extract_release(commit, folder, ".")
-    for built in (".cache", "zarathustra/scoring/float32/lib"):
-        (folder / built).symlink_to(ROOT / built)
+    (folder / ".cache").symlink_to(ROOT / ".cache")
+    link_kernels(folder)
     return folder
+
+
+def link_kernels(release: Path) -> None:
+    """Give a release this checkout's compiled kernels, which include its own with the same signatures.
+
+    Their stamps stay behind, because the release would reject a library that has further sources.
+    """
+    (release / KERNELS).mkdir()
+    for library in (ROOT / KERNELS).glob("*.so"):
+        (release / KERNELS / library.name).symlink_to(library)
 
 
 def extract_release(commit: str, folder: Path, *more_paths: str) -> Path:

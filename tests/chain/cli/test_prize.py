@@ -160,6 +160,6 @@ async def test_fee_follows_the_gas_price_and_limits_are_reported_before_any_paym
 
     await contract.send("setDepositsStopped", True)
     nonce = await market.owner.fetch_next_nonce()
-    for command in ("check credit", "publish credit --yes --force", "top-up 1 --pool 1USDC"):
+    for command in ("check credit", "publish credit --yes --accept second-project", "top-up 1 --pool 1USDC"):
         assert "deposits are stopped" in await owner.run(command)
     assert await market.owner.fetch_next_nonce() == nonce

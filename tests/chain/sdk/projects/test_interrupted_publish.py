@@ -14,7 +14,7 @@ from tests.kit.chain.market import ACCOUNTS, ETHER, OWNER, TestMarket
 from tests.kit.chain.releases import on_fourth_contracts
 from tests.kit.paths import ROOT
 from tests.kit.project_folder import write_competition
-from tests.kit.released_code import extract_release, has_commit
+from tests.kit.released_code import extract_release, has_commit, link_kernels
 from tests.kit.store.stores import serve_store
 from tests.kit.waiting import within
 from zarathustra.chain.calls import fetch_head
@@ -90,8 +90,7 @@ def write_capped(folder: Path) -> Path:
 
 async def run_release_0_11(folder: Path, *arguments: object) -> None:
     extract_release(RELEASE_0_11, folder)
-    kernels = "zarathustra/scoring/float32/lib"
-    (folder / kernels).symlink_to(ROOT / kernels)
+    link_kernels(folder)
     command = (sys.executable, "-c", INTERRUPT, *map(str, arguments))
     process = await asyncio.create_subprocess_exec(*command, cwd=folder, env={**os.environ, "PYTHONPATH": str(folder)})
     assert await within(process.wait()) == 0

@@ -2,10 +2,12 @@
 
 import asyncio
 import json
+import os
 import re
 import shlex
 from dataclasses import replace
 from functools import partial
+from pathlib import Path
 
 import pytest
 import torch
@@ -13,6 +15,7 @@ import torch
 from tests.kit.chain.market import ACCOUNTS, CONTRIBUTOR, IMPROVED, OWNER, Verdict
 from tests.kit.chain.winner_keys import certify_and_publish
 from tests.kit.command_line import fill_folder, open_api, run_command
+from tests.kit.dry_runs import record_win
 from tests.kit.line_project import EVALUATOR, LINE_TERMS, build_artefacts, build_model, build_successor, compute_loss
 from tests.kit.publishing import publish_project
 from tests.kit.waiting import within
@@ -58,9 +61,9 @@ class Line:
 
     async def submit(self, loss, project_id=2):
         project = open_api(self.folder, "ada").project(project_id)
-        await asyncio.to_thread(
-            project.submit, {"weight": torch.tensor([[1 - loss]])}, accept=["model-fits-in-scores"], force=True
-        )
+        model = await asyncio.to_thread(project.convert, {"weight": torch.tensor([[1 - loss]])})
+        await record_win(self.client.reader.network, project_id, model, Path(os.environ["XDG_CONFIG_HOME"]))
+        await asyncio.to_thread(project.submit, model, accept=["model-fits-in-scores"], force=True)
 
     async def certify(self, champion_loss, loss):
         champion, challenger = map(build_artefacts().spec.measure.to_score, (champion_loss, loss))

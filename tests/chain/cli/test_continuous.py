@@ -11,6 +11,7 @@ import pytest
 from tests.kit.chain.market import ACCOUNTS, CONTRIBUTOR, IMPROVED, OWNER, Verdict
 from tests.kit.chain.winner_keys import certify_and_publish
 from tests.kit.command_line import fill_folder, open_api, run_command
+from tests.kit.dry_runs import record_win
 from tests.kit.line_project import EVALUATOR, GOAL, LINE_TERMS, MODEL, build_artefacts, build_model
 from tests.kit.portable_python import run_portably, unpack_client
 from tests.kit.publishing import publish_project
@@ -74,6 +75,7 @@ async def won(run, market, tmp_path):
     (tmp_path / "saved").mkdir()  # as by `save_pretrained`
     for name in ("winner.safetensors", "saved/model.safetensors"):
         (tmp_path / name).write_bytes(WINNER)
+    await record_win(load_network(tmp_path / "network.json"), 2, WINNER, tmp_path)
     await run("ada", "submission submit 2 saved --force --accept model-fits-in-scores")
     champion, challenger = map(build_artefacts().spec.measure.to_score, (1, GOAL / 100))
     verdict = replace(IMPROVED, champion_score=champion, challenger_score=challenger)

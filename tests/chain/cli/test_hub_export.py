@@ -12,6 +12,7 @@ from devnet.example import load_artefacts
 from tests.kit.chain.market import ACCOUNTS, CONTRIBUTOR, IMPROVED, OWNER, Verdict
 from tests.kit.chain.winner_keys import certify_and_publish
 from tests.kit.command_line import fill_folder, run_command
+from tests.kit.dry_runs import record_win
 from tests.kit.line_project import LINE_TERMS, build_artefacts, build_model, compute_loss
 from tests.kit.publishing import publish_project
 from zarathustra import load_predictor
@@ -36,6 +37,7 @@ class Market:
 
     async def win(self, account, before, after):
         (self.folder / "entry.safetensors").write_bytes(build_model(after))
+        await record_win(self.network, 2, build_model(after), self.folder)
         await run_command(self.folder, account, *SUBMIT.split())
         champion, challenger = map(build_artefacts().spec.measure.to_score, (before, after))
         verdict = replace(IMPROVED, champion_score=champion, challenger_score=challenger)

@@ -4,7 +4,7 @@ import asyncio
 import secrets
 import time
 from collections.abc import Awaitable, Callable, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from decimal import Decimal
 from enum import StrEnum
 from importlib.util import find_spec
@@ -137,6 +137,7 @@ class Trial:
     cap_loss: float = 0.0
     examples: tuple[TextSample, ...] = ()
     reward_text: str = ""
+    is_worse_adapter: bool = field(default=False, repr=False)  # so that `submit` can repeat its likely cause
 
     def __repr__(self) -> str:
         warning = {"warning": " ".join(self.warnings)} if self.warnings else {}
@@ -269,6 +270,7 @@ def _warn_of_loss(trial: Trial, loss: str, base: bytes) -> Trial:
     warnings = [f"Submitting this model would {loss}."]
     if trial.outcome is Outcome.WORSE and base and read_metadata(base).keys() & {ADAPTER_CONFIG, ADAPTERS_NOTE}:
         warnings.append(OTHER_FROZEN_WEIGHTS)
+        trial = replace(trial, is_worse_adapter=True)
     return replace(trial, warnings=(*trial.warnings, *warnings))
 
 

@@ -211,7 +211,7 @@ class ChampionCheck:
         chance = trial.promotion_chance
         if trial.outcome is Outcome.IMPROVED and chance is not None and chance < LIKELY_WIN:
             self.notify(build_warning(UNSURE_WIN.format(chance=chance)))
-        if OTHER_FROZEN_WEIGHTS in trial.warnings:
+        if trial.is_worse_adapter:
             self.notify(build_warning(OTHER_FROZEN_WEIGHTS))
         return replace(situation, dry_run=trial.outcome, cap_loss=trial.cap_loss)
 

@@ -59,11 +59,11 @@ class Network:
         count = self._kernels.pad_rows(len(tokens))
         for target, values in ((self._tokens, tokens), (self._positions, positions), (self._starts, starts)):
             self._kernels.write(target[:count], np.pad(values, (0, count - len(values)), "edge"))
-        # The dictionary is in the order of last use.
-        self._passes[count] = self._passes.pop(count, None) or self._kernels.join(self._bind_layers(count))
+        call = self._passes.pop(count) if count in self._passes else self._kernels.join(self._bind_layers(count))
+        self._passes[count] = call  # the dictionary is in the order of last use
         if len(self._passes) > BOUND_PASSES:
             del self._passes[next(iter(self._passes))]
-        self._passes[count]()
+        call()
 
     def choose_tokens(self, indices: NDArray[Any]) -> Integers:
         """Return the most likely token after these rows of the last pass, or NO_TOKEN."""
@@ -73,7 +73,8 @@ class Network:
 
     def sum_exponentials(self, indices: NDArray[Any], tokens: Integers) -> Array:
         """Return the results of `bind_exponentials` for these rows of the last pass, and their next tokens."""
-        logits, targets, sums = (x[: len(indices)] for x in (self._logits, self._targets, self._sums))
+        count = len(indices)
+        logits, targets, sums = self._logits[:count], self._targets[:count], self._sums[:count]
         self._kernels.write(targets, tokens)
         self._run_head(indices, self._kernels.bind_exponentials(logits, targets, sums))
         return self._kernels.read(sums)

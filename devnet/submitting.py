@@ -5,7 +5,6 @@ import tempfile
 from pathlib import Path
 from typing import Final, NoReturn
 
-from devnet.accounts import POLL_SECONDS
 from zarathustra.chain.stored import RewardStatus
 from zarathustra.core.findings import Level, Rule
 from zarathustra.core.reasons import Reason
@@ -17,6 +16,7 @@ from zarathustra.sdk.submissions.flow import Entered, enter
 from zarathustra.sdk.submissions.pricing import MinReward
 from zarathustra.sdk.submissions.tickets import TicketFolder
 
+POLL_SECONDS: Final = 0.2
 # Some scripted models are meant to lose, and none of them is worth keeping secret.
 EVERY_OBJECTION: Final = frozenset(rule for rule in Rule if rule.level is Level.OBJECTION)
 

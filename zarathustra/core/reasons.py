@@ -144,8 +144,8 @@ class Reason(Enum):
     )
     BASE_UNAVAILABLE = _evaluation(
         "base_unavailable",
-        "base model unavailable",
-        "The project's base model is missing or damaged on this machine, or its tokenizer gives other tokens here. "
+        "base unavailable",
+        "The project's pinned base is missing or damaged on this machine, or its tokenizer gives other tokens here. "
         "That is no verdict, and an operator abstains. Run `zarathustra base add` with the base's name.",
     )
     NO_GPU = _evaluation(

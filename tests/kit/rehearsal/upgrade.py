@@ -50,6 +50,7 @@ from zarathustra.signing.ecdsa import compute_address
 from zarathustra.signing.keystore import KeystoreCost, read_address, save_ecdsa_keystore
 
 ETH: Final = 10**18
+ACCEPT_PLAIN = "--accept unsealed-model"  # the old market cannot seal models
 OLD, NEW = 1, PROJECTS_OF_MARKET + 1  # the continuous projects
 COMPETITIONS, CLASSES = (OLD + 1, NEW + 1), (OLD + 2, NEW + 2)
 TRADERS: Final = ("owner", "early", "cheat", "first", "second")
@@ -117,7 +118,7 @@ class Upgrade:
         assert "network add-market" in printed
         self._restart()
         assert self.private.deployment_file.read_text() == deployment
-        self._win_the_old_project(self._type, cubic.BASELINE_LOSS / 10)
+        self._win_the_old_project(self._type, cubic.BASELINE_LOSS / 10, ACCEPT_PLAIN)
         return printed
 
     def add_the_market(self) -> str:
@@ -136,7 +137,7 @@ class Upgrade:
 
     def finish_the_old_project(self) -> str:
         self._type("early", JOIN)
-        self._win_the_old_project(self._type, 0.9 * cubic.GOAL)
+        self._win_the_old_project(self._type, 0.9 * cubic.GOAL, ACCEPT_PLAIN)
         self._wait_for_rewards(OLD)
         self._type("owner", f"{JOIN} && zarathustra project close {OLD}")
         commands = (f"verify {OLD} 3", "project list", "account show", "account withdraw")
@@ -253,9 +254,9 @@ class Upgrade:
     def _locate_solution(self, number: int) -> Path:
         return self.folder / "host" / f"solution-{number}.csv"
 
-    def _win_the_old_project(self, type_as: Callable[[str, str], str], loss: float) -> None:
+    def _win_the_old_project(self, type_as: Callable[[str, str], str], loss: float, options: str = "") -> None:
         (self.folder / "early" / "model.safetensors").write_bytes(zarathustra.encode_model(cubic.train(loss)))
-        type_as("early", f"zarathustra submission submit {OLD} model.safetensors --wait")
+        type_as("early", f"zarathustra submission submit {OLD} model.safetensors --wait {options}")
         assert self._list_facts(SubmissionSettled, OLD)[-1].outcome is Outcome.IMPROVED
 
     def _wait_for_rewards(self, number: int) -> None:

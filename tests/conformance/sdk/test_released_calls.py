@@ -30,6 +30,11 @@ def list_calls(fact: str, value: str) -> tuple[str, ...]:
 
 
 EXCEPTIONS: dict[str, Change] = {
+    "findings with rules": Change(
+        "A folder's unpublished warnings now name their rules.",
+        calls=("table_for_prediction_files", "module_without_a_hidden_class_on_a_network"),
+        facts=("formats.creation-warnings",),
+    ),
     "compact bases": Change(
         "every module is an architecture/5, which the last release reads and scores alike",
         list_calls("formats.architecture", "architecture/4"),

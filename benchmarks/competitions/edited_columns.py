@@ -23,7 +23,7 @@ from sklearn import ensemble, linear_model
 from sklearn.impute import SimpleImputer
 from sklearn.pipeline import make_pipeline
 from sklearn.preprocessing import StandardScaler
-from xgboost import XGBClassifier, XGBRegressor
+from xgboost.sklearn import XGBClassifier, XGBRegressor
 
 from zarathustra import Invalid, OpenFolder, create_competition
 

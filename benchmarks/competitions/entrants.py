@@ -9,11 +9,11 @@ from typing import Any, Final
 import catboost
 import lightgbm
 import pandas as pd
-import xgboost
 from sklearn.compose import ColumnTransformer
 from sklearn.ensemble import RandomForestClassifier, RandomForestRegressor
 from sklearn.pipeline import make_pipeline
 from sklearn.preprocessing import FunctionTransformer, OrdinalEncoder
+from xgboost.sklearn import XGBClassifier, XGBRegressor
 
 from zarathustra.drafting.baselines.network_training import has_classes
 from zarathustra.formats.preprocessing import Array
@@ -61,7 +61,7 @@ def fit_lightgbm(rows: Any, targets: Array, cut: int) -> Any:
 
 def fit_xgboost(rows: Any, targets: Array, cut: int) -> Any:
     options = {"learning_rate": 0.05, "max_depth": 5, "subsample": 0.8, "colsample_bytree": 0.6, "n_jobs": 1}
-    kind = xgboost.XGBClassifier if has_classes(targets) else xgboost.XGBRegressor
+    kind = XGBClassifier if has_classes(targets) else XGBRegressor
     model = kind(n_estimators=MAX_ROUNDS, early_stopping_rounds=PATIENCE, enable_categorical=True, **options)
     model.fit(rows[:cut], targets[:cut], eval_set=[(rows[cut:], targets[cut:])], verbose=False)
     return kind(n_estimators=model.best_iteration + 1, enable_categorical=True, **options).fit(rows, targets)

@@ -28,7 +28,7 @@ from onnxruntime import InferenceSession, SessionOptions
 from pyarrow.csv import read_csv
 from sklearn.ensemble import HistGradientBoostingClassifier, RandomForestRegressor
 from threadpoolctl import threadpool_limits
-from xgboost import XGBClassifier
+from xgboost.sklearn import XGBClassifier
 
 from benchmarks.engine.avx2 import repeat_with_avx2
 from tests.kit.customers import CATEGORIES, TARGET, build_boosters, generate_customers

@@ -15,7 +15,7 @@ accept_option: Final = click.option(
     help="Go on despite the findings of this rule, whose id a refusal shows. Repeat it, or use commas.",
 )
 force_option: Final = click.option(
-    "--force", is_flag=True, help="Accept every objection, unless you would lose a model or pay twice."
+    "--force", is_flag=True, help="Accept every objection, unless you would lose your work or pay twice."
 )
 
 

@@ -19,7 +19,7 @@ FILES = [file.relative_to(ROOT) for file in (ROOT / "tests").rglob("test_*.py")]
 # Variables that locate a program or a machine, or configure a child process of a test.
 LOCATIONS = re.compile(
     r"(PYTHON)?PATH|PROMTOOL|DEVNET_GETH|(WEB|KUBERNETES)_PROGRAMS|KUBECONFIG|IPFS_API_URL|REQUESTS_CA_BUNDLE|"
-    r"(CONTAINERS|EIGENLAYER|ZARATHUSTRA)_\w*|ENGINE|MANNER|REFUSES"
+    r"XDG_CONFIG_HOME|(CONTAINERS|EIGENLAYER|ZARATHUSTRA)_\w*|ENGINE|MANNER|REFUSES"
 )
 VARIABLE = re.compile(r"""(?:environ(?:\.get\(|\[)|getenv\()f?["'](\w+)|["'](\w+)["'] (?:not )?in os\.environ""")
 

@@ -118,9 +118,9 @@ def submit(
     Once the bond is paid, the command retries through outages until the offer's deadline. If the queue is full, --wait
     also waits for a free slot.
 
-    A project with a gate, or on an older market, takes a plain entry instead, which anybody can read, so it needs
-    `--accept unsealed-model`. The command then waits for the submission's turn, and forfeits an entry that cannot beat
-    a new champion for one fee.
+    A project with a gate, or on an older market, takes a plain entry instead, which anybody can read, so the command
+    stops until you accept that. It then waits for the submission's turn, and forfeits an entry that cannot beat a new
+    champion for one fee.
 
     If the command is interrupted, run `submission resume`, which never pays twice. Repeating `submit` with the same key
     and file also continues a pending submission, on any machine. But once that is final, `submit` reports its verdict,

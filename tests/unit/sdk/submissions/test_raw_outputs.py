@@ -32,8 +32,11 @@ def create(folder, op):
 
 
 def predict(files, model):
-    architecture = files.spec.architecture
-    graph = build_graph(*read_model(architecture, _import_for_project(files, architecture, model), b""))
+    architecture, findings = files.spec.architecture, []
+    graph = build_graph(
+        *read_model(architecture, _import_for_project(files, architecture, model, findings.append), b"")
+    )
+    assert findings == []
     return next(iter(graph.compute({"x": ROWS}).values()))
 
 

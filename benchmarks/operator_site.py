@@ -4,7 +4,7 @@
     python -m benchmarks.operator_site competition                      # 20 minutes
 
 The services run as real processes with their default polling, on twelve-second blocks, behind a provider whose nodes
-lag. Tasks come one at a time. The large one is an adapter of distilgpt2, which transformers scores too. A single
+lag. Tasks come one at a time. The large one is an adapter of SmolLM2, which transformers scores too. A single
 operator proposes and posts every task. Several share one evaluator service, whose CPU time counts in full for a site.
 """
 
@@ -28,6 +28,7 @@ from safetensors.numpy import load_file, save_file
 
 from devnet import example
 from devnet.accounts import open_account
+from devnet.bases import offer_bases
 from devnet.competition import Plan, leave_entry, prepare, wait_for_prize
 from devnet.diamonds import LIGHTGBM
 from devnet.network import READY_SECONDS, Devnet, build_specs, run_devnet
@@ -40,12 +41,13 @@ from zarathustra.chain.calls import fetch_head
 from zarathustra.chain.nodes.rpc import HttpRpc, Rpc
 from zarathustra.core.outcomes import SCORED
 from zarathustra.core.types import ProjectId
+from zarathustra.formats.tensor_file import read_metadata
 from zarathustra.operator.chain_state.head import AWAKE_SLOT_SECONDS, QUIET_BLOCKS
 from zarathustra.runtime.settings import PREFIX
 from zarathustra.sdk.competitions.host.hosting import release_test_set
 from zarathustra.sdk.network.client import Client, open_reader
 from zarathustra.sdk.network.polling import wait_for_outcome, wait_for_project_open, wait_for_time
-from zarathustra.sdk.projects.folder import INITIAL
+from zarathustra.sdk.projects.folder import INITIAL, load_artefacts
 from zarathustra.sdk.publishing.folders import fit_to_network, load_project
 from zarathustra.sdk.publishing.owner import fund_project
 from zarathustra.sdk.submissions.progress import fetch_events
@@ -79,7 +81,8 @@ async def measure(directory: Path, phases: Sequence[str], operators: int, tasks:
     (work := directory / "work").mkdir()
     plan = await prepare(work) if "competition" in phases else None
     folders = {name: folder for name, folder in (("large", large_project), ("small", example.FOLDER)) if name in phases}
-    async with open_bench(directory, operators, has_relayer=plan is not None) as bench:
+    bases = [base.name for folder in folders.values() if (base := load_artefacts(folder).spec.pinned_base)]
+    async with open_bench(directory, operators, bases, has_relayer=plan is not None) as bench:
         async with report_phase("baselines", bench):
             projects = await publish_projects(bench.account, folders)
         if "large" in phases:
@@ -100,7 +103,9 @@ async def measure(directory: Path, phases: Sequence[str], operators: int, tasks:
 
 
 @asynccontextmanager
-async def open_bench(directory: Path, operators: int, *, has_relayer: bool) -> AsyncIterator[Bench]:
+async def open_bench(
+    directory: Path, operators: int, bases: Sequence[str], *, has_relayer: bool
+) -> AsyncIterator[Bench]:
     """Start a site for each operator, as `operator init` sets it up: without an indexer or a website."""
     async with (
         run_devnet(
@@ -114,15 +119,16 @@ async def open_bench(directory: Path, operators: int, *, has_relayer: bool) -> A
             has_relayer=has_relayer,
         ) as devnet,
         serve_provider(devnet.chain.url) as provider,
-        open_account(devnet) as account,
     ):
+        await offer_bases(devnet, bases)
         background = [asyncio.create_task(fill_blocks(devnet.rpc)), asyncio.create_task(keep_busy(provider))]
         specs = [spec for spec in build_specs(devnet) if spec.name not in ("indexer", "notifier", "portal")]
         for spec in specs:
             devnet.supervisor.start(restore_defaults(spec, provider.get_url(spec.name)))
         await devnet.supervisor.wait_until_ready([spec.name for spec in specs], timeout_s=READY_SECONDS)
         try:
-            yield Bench(devnet, provider, account)
+            async with open_account(devnet) as account:
+                yield Bench(devnet, provider, account)
         finally:
             await cancel_all(background)
 
@@ -131,7 +137,7 @@ def create_large_project(folder: Path) -> None:
     from benchmarks.models import pretrained
 
     os.environ.update(models.prepare_hub())
-    pretrained.measure_creation(folder, pretrained.TASK, pretrained.DISTILGPT2)
+    pretrained.measure_creation(folder)
 
 
 def measure_torch(folder: Path) -> float:
@@ -143,7 +149,7 @@ def measure_torch(folder: Path) -> float:
     os.environ.update(HF_HOME=str(models.HOME))
     sys.path.insert(0, str(models.PACKAGES))
     torch.set_num_threads(1)
-    time_round = pretrained.prepare_peer(folder, pretrained.TASK, pretrained.DISTILGPT2)
+    time_round = pretrained.prepare_peer(folder)
     return (time_round() + time_round()) * load_project(folder).terms.rounds
 
 
@@ -180,7 +186,8 @@ async def settle_lone_task(bench: Bench, name: str, project_id: ProjectId, folde
 
 def perturb_weights(source: Path, target: Path, *, seed: int) -> None:
     rng, tensors = np.random.default_rng(seed), load_file(source)
-    save_file({name: rng.normal(tensor, 1e-4).astype(tensor.dtype) for name, tensor in tensors.items()}, target)
+    perturbed = {name: rng.normal(tensor, 1e-4).astype(tensor.dtype) for name, tensor in tensors.items()}
+    save_file(perturbed, target, read_metadata(source.read_bytes()) or None)  # an adapter's settings
 
 
 def restore_defaults(spec: ProcessSpec, rpc_url: str) -> ProcessSpec:

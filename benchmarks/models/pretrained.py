@@ -38,6 +38,7 @@ from zarathustra.telemetry.child_processes import Stopwatch
 
 EXAMPLE: Final = ROOT / "examples" / "smollm2"
 REPOSITORY: Final = "HuggingFaceTB/SmolLM2-135M-Instruct"
+BASE: Final = f"{REPOSITORY}@{models.MODELS[REPOSITORY][0]}"
 NEW_TOKENS: Final = 12  # as in the example
 SEED: Final = Seed(bytes(32))
 TIMED_ROUNDS: Final = range(1, 5)  # round 0 loads the model
@@ -64,9 +65,8 @@ def measure(folder: Path) -> None:
 
 def measure_creation(folder: Path) -> tuple[float, int]:
     """Return the CPU seconds and the peak memory of the owner's script."""
-    options = [f"--model={REPOSITORY}@{models.MODELS[REPOSITORY][0]}"]
     started, peak = os.times(), 0
-    script = psutil.Popen([sys.executable, EXAMPLE / "create.py", folder, *options], stdout=subprocess.DEVNULL)
+    script = psutil.Popen([sys.executable, EXAMPLE / "create.py", folder, f"--model={BASE}"], stdout=subprocess.DEVNULL)
     while script.poll() is None:
         with suppress(psutil.NoSuchProcess):
             peak = max(peak, sum(process.memory_info().rss for process in [script, *script.children(recursive=True)]))

@@ -21,6 +21,7 @@ from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.formats import parameters
 from zarathustra.formats.architecture import Architecture, build_architecture
+from zarathustra.formats.float_types import DTYPES
 from zarathustra.formats.nodes import MAX_OUTPUTS, GraphRules, Node, parse_node_ids, parse_nodes, validate_used
 from zarathustra.formats.open_architecture import AnyArchitecture, OpenArchitecture
 from zarathustra.formats.ops.costs import TensorSpec, get_integer
@@ -158,4 +159,4 @@ def _read_tensors(graph: Architecture, raw: bytes) -> Tensors:
 
 
 def _get_dtypes(spec: TensorSpec) -> Dtypes:
-    return {spec.dtype: INTEGER_DTYPES[spec.dtype]} if spec.dtype in INTEGER_DTYPES else parameters.DTYPES
+    return {spec.dtype: INTEGER_DTYPES[spec.dtype]} if spec.dtype in INTEGER_DTYPES else DTYPES

@@ -66,7 +66,7 @@ def expect_list(value: object, name: str, *, low: int, high: int) -> list[object
 
 
 def validate_keys(
-    value: dict[str, object], name: str, *, required: Collection[str], optional: Collection[str] = ()
+    value: Mapping[str, object], name: str, *, required: Collection[str], optional: Collection[str] = ()
 ) -> None:
     """Raise Invalid(BAD_JSON) if a required key is missing or a key is unknown."""
     missing, unknown = set(required) - set(value), set(value) - set(required) - set(optional)

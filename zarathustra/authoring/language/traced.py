@@ -80,7 +80,7 @@ async def create_traced_project(
         max_length = getattr(model.config, "max_position_embeddings", sizing.UNLIMITED)
         test = _choose_shape(run, vocabulary, max_length, TRACED_PROMPTS if options.after is None else COMPARED_PROMPTS)
 
-    def fit_evaluator(_: OwnFile, converted: ConvertedModule) -> OwnFile:
+    def fit_evaluator(_file: OwnFile, converted: ConvertedModule) -> OwnFile:
         nonlocal test
         architecture, (width, places, _) = parse_architecture(converted.architecture), test.shape
         if test.is_exact or places > 1:

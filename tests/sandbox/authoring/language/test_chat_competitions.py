@@ -74,6 +74,7 @@ def test_hidden_chats_are_new_and_count_only_the_assistants_turns(created, base)
     assert answers == {"It ships today.<|im_end|>", "It ships today.<|im_end|>Bye!<|im_end|>"}
     assert draft.measure.test_rows == 100
     assert draft.warnings[0].startswith("3 test chats repeat")
+    assert [finding.rule for finding in draft.findings] == ["duplicate-rows", "useless-baseline"]  # it is random
 
     published = [json.loads(line) for line in (folder / "train.jsonl").read_text().splitlines()]
     assert len(published) == 32  # the others are for dry runs

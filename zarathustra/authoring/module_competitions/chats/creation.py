@@ -1,6 +1,7 @@
 """Writes a competition in which the LoRA adapter with the lowest loss on hidden chats wins."""
 
 import json
+import math
 from collections.abc import Sequence
 from dataclasses import fields, replace
 from os import PathLike
@@ -25,6 +26,7 @@ from zarathustra.authoring.module_competitions.chats.rows import (
 from zarathustra.authoring.module_competitions.chats.selection import WEIGHT, Selection, encode_chats, select_chats
 from zarathustra.authoring.module_competitions.options import ModuleOptions, settle_options
 from zarathustra.core.errors import Invalid
+from zarathustra.core.findings import Finding, Rule
 from zarathustra.core.promotion import mean_score
 from zarathustra.core.reasons import Reason
 from zarathustra.datasets.data_file import DataFile
@@ -36,6 +38,7 @@ from zarathustra.formats import metadata
 from zarathustra.formats.evaluators.goals import MEAN
 from zarathustra.formats.evaluators.holdout import BLOCKS
 from zarathustra.formats.language_model import MASK, TOKENS, PinnedModel, encode_language_architecture
+from zarathustra.formats.measures import ONE
 from zarathustra.formats.model_file import read_model
 from zarathustra.formats.source_checks import check_for_secret
 from zarathustra.formats.spec import ProjectSpec
@@ -138,7 +141,7 @@ def _build_parts(folder: Path, base: OwnBase, selection: Selection, own: ModuleO
         test_set=hidden,
         validation=Validation(hidden.rows, {OWN: scores}, OWN, is_on_test_set=True),
         notes=_summarize(model, selection, comparison),
-        findings=[*selection.findings, *secrets],
+        findings=[*selection.findings, *secrets, *_check_baseline(model, scores)],
         attachments={metadata.CHATS: training_file},
     )
 
@@ -173,11 +176,19 @@ def _compare_with_transformers(
     del decoder  # it holds the base in float32
     theirs = float(np.concatenate(losses).mean())
     options.progress("scoring the validation chats as operators will")
-    ours = -mean_score(_score_as_operators(spec, base.adapter, file)) / 1e6
+    ours = -mean_score(_score_as_operators(spec, base.adapter, file)) / ONE
     text = f"loss {theirs:.5f} in transformers, and {ours:.5f} for operators"
     if not abs(ours - theirs) <= TOLERANCE * max(1.0, theirs):
         raise Invalid(Reason.BAD_SCORE, f"operators would not reproduce this model's score: {text}")
     return text
+
+
+def _check_baseline(model: PinnedModel, scores: PseudoValues) -> list[Finding]:
+    """Warn of a baseline that equal odds for all tokens would beat."""
+    if -mean_score(scores) / ONE < (uniform := math.log(model.config.vocabulary)):
+        return []
+    message = f"The baseline is no better than guessing tokens at random, whose loss is {uniform:.3f}."
+    return [Finding(Rule.USELESS_BASELINE, message, "Use a pretrained base, and train an adapter first.")]
 
 
 def _write_metadata(folder: Path, own: ModuleOptions, options: Options) -> bytes:

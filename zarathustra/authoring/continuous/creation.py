@@ -14,7 +14,7 @@ from zarathustra.authoring.continuous.attached_data import attach_data
 from zarathustra.authoring.continuous.client_notes import check_saving
 from zarathustra.authoring.continuous.conversion import check_trainability, convert_as_called
 from zarathustra.authoring.continuous.drafts import ContinuousDraft, ContinuousOptions
-from zarathustra.authoring.continuous.evaluator import prepare_evaluator, validate_evaluator
+from zarathustra.authoring.continuous.evaluator import PreparedEvaluator, prepare_evaluator, validate_evaluator
 from zarathustra.authoring.continuous.limits import Size
 from zarathustra.authoring.continuous.model_source import find_source, read_own_file
 from zarathustra.authoring.continuous.own_code import OwnFile
@@ -34,7 +34,7 @@ from zarathustra.files.adapters import describe_first_adapter
 from zarathustra.formats import metadata
 from zarathustra.formats.architecture import Architecture
 from zarathustra.formats.measures import WORK_PER_SECOND
-from zarathustra.formats.source_checks import validate_no_secret
+from zarathustra.formats.source_checks import check_for_secret, validate_no_secret
 from zarathustra.formats.spec import ProjectSpec
 from zarathustra.formats.work import compute_work
 from zarathustra.scoring.owner_code.consent import Consent
@@ -99,7 +99,10 @@ async def _create(
     connect: OpenReader,
     findings: list[Finding],
 ) -> ContinuousDraft:
-    stop_at_error(findings, options.accepted)
+    source = _read_source(module, options, findings)
+    findings += check_sources(file, source)
+    if has_error(options.findings):  # the test cannot be tried, whereas a secret waits for the trial's findings
+        decide(findings, options.accepted)
     inherited = await inherit_baseline(module, example, file, options, network, connect)
     options = inherited.options
     findings += inherited.findings
@@ -145,7 +148,7 @@ async def _create(
         metadata.ADAPTER_CONFIG: describe_first_adapter(module),
         INITIAL: converted.weights,
         PYTHON_EVALUATOR: prepared.source,
-        metadata.MODEL_SOURCE: _read_source(module, options, findings),
+        metadata.MODEL_SOURCE: source,
         metadata.SAMPLE: encode_sample(prepared.sample) if prepared.sample else b"",
         METADATA: metadata.set_baseline_score(about, baseline),
         **inherited.files,
@@ -162,15 +165,19 @@ async def _create(
         **describe_terms(terms, spec, baseline, offer),
         **unused,
     }
-    if packages := find_packages(prepared.source, prepared.data):
-        notes |= describe_packages(packages)
-        findings += check_licences(packages)
+    notes |= _review_packages(prepared, findings)
     findings += check_baseline(prepared.trial, scores, terms)
     options.progress("searching for rare failures")
     cliffs = check_cliffs(artefacts, terms, baseline)
     _remember(folder, findings, cliffs, options.accepted)
     shown = decide([*findings, *cliffs, *([] if network else [NO_NETWORK])], options.accepted)
     return ContinuousDraft(*compare_means(prepared.trial, spec.measure, scores), notes, list(map(str, shown)), shown)
+
+
+def check_sources(evaluator: OwnFile, model_source: bytes = b"") -> list[Finding]:
+    """Report the secrets in the source code that a project would publish."""
+    sources = {PYTHON_EVALUATOR: evaluator.source.encode(), metadata.MODEL_SOURCE: model_source}
+    return [finding for name, code in sources.items() for finding in check_for_secret(name, code, Rule.SECRET_IN_CODE)]
 
 
 def stop_at_error(findings: Sequence[Finding], accepted: Accepted) -> None:
@@ -185,6 +192,14 @@ def _read_source(module: torch.nn.Module, options: ContinuousOptions, findings: 
         return source
     findings.append(LONG_SOURCE)
     return b""
+
+
+def _review_packages(prepared: PreparedEvaluator, findings: list[Finding]) -> dict[str, str]:
+    """Return the summary's rows on any packed code, and add the findings on its licences."""
+    if not (packages := find_packages(prepared.source, prepared.data)):
+        return {}
+    findings += check_licences(packages)
+    return describe_packages(packages)
 
 
 def _remember(folder: Path, findings: Sequence[Finding], cliffs: Sequence[Finding], accepted: Accepted) -> None:

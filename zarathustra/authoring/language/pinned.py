@@ -10,7 +10,13 @@ from zlib import crc32
 
 import numpy as np
 
-from zarathustra.authoring.continuous.creation import NO_NETWORK, save_files, stop_at_error, write_metadata
+from zarathustra.authoring.continuous.creation import (
+    NO_NETWORK,
+    check_sources,
+    save_files,
+    stop_at_error,
+    write_metadata,
+)
 from zarathustra.authoring.continuous.drafts import ContinuousDraft, ContinuousOptions
 from zarathustra.authoring.continuous.evaluator import PreparedEvaluator, build_objective, validate_evaluator
 from zarathustra.authoring.continuous.goals import choose_scale
@@ -108,7 +114,7 @@ async def create_pinned_project(
         options.progress("trying the tasks")
         run = run_trial(file, task, base.load_generation_config(), options)
         options = adapt_options(options, run)
-        findings.extend(options.findings)
+        findings.extend([*options.findings, *check_sources(file)])
         stop_at_error(findings, options.accepted)
         test = _size_test(run, base.model, network.max_work if network else DEFAULT_MAX_TFLOP * TFLOP)
         artefacts, trial = await _build_artefacts(folder, base, run, test, options, findings)

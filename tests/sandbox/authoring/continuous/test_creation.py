@@ -229,6 +229,13 @@ def test_missing_goal_or_direction_is_refused_with_a_suggestion(create, tmp_path
     assert not (tmp_path / "project").exists()
 
 
+def test_one_refusal_lists_a_secret_and_a_fixed_test(create):
+    fixed = SQUARED_ERROR.replace("rng.", "numpy.random.default_rng(1).")
+    with pytest.raises(zarathustra.Refusal) as refusal:
+        create(f"import numpy\nTOKEN = 'hf_{'aB' * 17}'{fixed}")
+    assert [finding.rule for finding in refusal.value.findings] == ["secret-in-code", "fixed-test"]
+
+
 def test_progress_and_warnings_are_printed_and_an_unused_tensor_is_only_noted(create, capsys):
     module = build_line(0)
     module.spare = nn.Parameter(torch.ones(1))

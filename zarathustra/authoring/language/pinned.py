@@ -68,6 +68,7 @@ from zarathustra.scoring.language.backends import split
 from zarathustra.scoring.language.rounds import LanguageTest
 from zarathustra.scoring.owner_code.decoder_calls import DecoderCallHandler
 from zarathustra.sdk.bases import prepare_base
+from zarathustra.sdk.evaluation.soundness import SOLVES_NOTHING
 from zarathustra.sdk.evaluation.unsandboxed import NOT_SANDBOXED
 from zarathustra.sdk.network.client import OpenReader, open_reader
 from zarathustra.sdk.network.config import Network
@@ -261,7 +262,8 @@ async def _score_and_save(
         notes |= describe_packages(packages)
         findings += check_licences(packages)
     findings += check_baseline(trial, scores, terms)
-    save_findings(folder, [finding for finding in findings if finding.rule.level is Level.OBJECTION])
+    lasting = [finding for finding in findings if finding.rule.level is Level.OBJECTION or finding == SOLVES_NOTHING]
+    save_findings(folder, lasting)
     remember_accepted(folder, options.accepted)
     return ContinuousDraft(in_transformers, as_operator, notes, [], findings)
 

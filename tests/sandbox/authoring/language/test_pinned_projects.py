@@ -29,6 +29,7 @@ from zarathustra.scoring.owner_code.randomness import build_philox
 from zarathustra.sdk.evaluation.text_samples import sample_completions
 from zarathustra.sdk.hub_export.weights import convert_champion
 from zarathustra.sdk.projects.folder import load_artefacts, write_folder
+from zarathustra.sdk.projects.saved_findings import load_findings
 
 TASKS = """
 PROMPTS, REWARD_RANGE = 3, (-1, 2.5)
@@ -129,6 +130,12 @@ def test_command_line_takes_a_base_and_a_rank(base, tmp_path):
     result = CliRunner().invoke(init, [*command, "--max-new-tokens", "3"], catch_exceptions=False)
     assert result.exit_code == 0, result.output
     assert load_artefacts(tmp_path / "project").spec.pinned_model.rank == 4
+
+
+@pytest.mark.slow
+def test_folder_remembers_that_the_base_solves_nothing(base, tmp_path):
+    create(tmp_path, base, TASKS.partition("def correct")[0].replace(", REWARD_RANGE = 3, (-1, 2.5)", " = 3"), goal=0.9)
+    assert [finding.rule for finding in load_findings(tmp_path / "project")] == ["solves-nothing"]
 
 
 def test_adapter_of_another_rank_has_the_score_of_peft_and_so_has_its_export(kit, project, base, tmp_path):

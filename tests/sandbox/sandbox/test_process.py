@@ -19,10 +19,11 @@ async def test_exit_before_the_handshake_is_reported_as_sandbox_unavailable() ->
 
 
 async def test_start_cancelled_before_the_handshake_leaves_no_process() -> None:
+    before = psutil.Process().children()  # tqdm, in an earlier test, leaves multiprocessing's resource tracker
     starting = asyncio.create_task(start_sandboxed(*fake_worker.PROGRAM))
-    await until(lambda: bool(psutil.Process().children()))
+    await until(lambda: psutil.Process().children() != before)
     await let_others_run()
     starting.cancel()
     with pytest.raises(asyncio.CancelledError):
         await starting
-    assert not psutil.Process().children()
+    assert psutil.Process().children() == before

@@ -538,6 +538,12 @@ class Rule(StrEnum):
         Reason.BAD_EVALUATOR,
         "The baseline meets the goal already.",
     )
+    UNTRAINED_MODEL_MEETS_GOAL = (
+        "untrained-model-meets-goal",
+        Level.OBJECTION,
+        Reason.BAD_EVALUATOR,
+        "An untrained model, or a perturbed copy of the baseline, would reach the goal and earn the whole reward.",
+    )
     PYTHON_DEPENDENT_SCORES = (
         "python-dependent-scores",
         Level.OBJECTION,

@@ -197,7 +197,7 @@ def _describe_commitment(terms: Terms, rules: Rules) -> str:
 def check_scores(project: LocalProject, tried: Preflight | CompetitionPreflight) -> list[Finding]:
     """Return what scoring has shown, such as too little time, expensive fees, or estimates for another baseline."""
     if isinstance(tried, Preflight):  # a continuous project
-        return [*Finding.each(Rule.UNTRAINED_MODEL_WINS, _check_untrained(tried, project.measure)), *tried.findings]
+        return [*check_untrained(tried, project.measure), *tried.findings]
     terms = project.terms
     findings = check_fees(terms.max_reward, terms.fee, terms.currency)
     if tried.needed_blocks > terms.attempt_blocks * terms.max_attempts:
@@ -208,14 +208,20 @@ def check_scores(project: LocalProject, tried: Preflight | CompetitionPreflight)
     return findings
 
 
-def _check_untrained(tried: Preflight, measure: Measure) -> list[str]:
+def check_untrained(tried: Preflight, measure: Measure) -> list[Finding]:
+    """Warn of models that would win without training, and object if one of them would take the whole reward."""
     if not tried.paid_for_nothing:
         return []
     names = ", ".join(tried.paid_for_nothing)
-    if COPIES.issuperset(tried.paid_for_nothing):
-        return [f"A perturbed copy of the baseline ({names}) would win without training: train the baseline further."]
     advice = f"train the baseline first, and check that {'lower' if measure.factor < 0 else 'higher'} is better"
-    return [f"Untrained models ({names}) would win: {advice}."]
+    message = f"Untrained models ({names}) would win: {advice}."
+    if COPIES.issuperset(tried.paid_for_nothing):
+        message = f"A perturbed copy of the baseline ({names}) would win without training: train the baseline further."
+    scores = (tried.untrained[name] for name in tried.paid_for_nothing)
+    if any(score is not None and measure.has_reached_goal(score) for score in scores):
+        loss = f"Such a model reaches the goal of {measure.format_goal()}, so it would earn about the whole reward."
+        return [Finding(Rule.UNTRAINED_MODEL_MEETS_GOAL, f"{message} {loss}")]
+    return [Finding(Rule.UNTRAINED_MODEL_WINS, message)]
 
 
 def _differs_from_estimate(project: LocalProject, test_score: Micro) -> bool:

@@ -4,6 +4,7 @@ from zarathustra.core.findings import Accepted, decide
 from zarathustra.core.types import ProjectId
 from zarathustra.sdk.accounts.payment_journal import Payment
 from zarathustra.sdk.competitions.host.hosting import is_competition, validate_competition_terms
+from zarathustra.sdk.evaluation.holdout import validate_test_set
 from zarathustra.sdk.network.client import Client
 from zarathustra.sdk.projects.definition import Artefacts, Terms
 from zarathustra.sdk.projects.significance import validate_level
@@ -26,5 +27,6 @@ async def publish_project(
         validate_level(artefacts.evaluator, terms)
         if test_set or is_competition(artefacts, terms):
             validate_competition_terms(artefacts, terms)
+            validate_test_set(artefacts, test_set)
         decide(await validate_network(client.reader, artefacts, terms), accepted)
     return await fund_project(client, artefacts, terms, payment=payment, test_set=test_set)

@@ -46,6 +46,7 @@ from zarathustra.cli.operator.checks import check_markets
 from zarathustra.core.competition import Phase
 from zarathustra.core.errors import Invalid
 from zarathustra.core.events import ChainEvent, SubmissionSettled, TaskOpened
+from zarathustra.core.findings import parse_accept
 from zarathustra.core.outcomes import Outcome
 from zarathustra.core.project import PROJECTS_OF_MARKET
 from zarathustra.core.reasons import Reason
@@ -189,4 +190,4 @@ async def test_market_that_the_network_file_lacks_is_reported_and_stops_publishi
     owner = open_account(market, ACCOUNTS[OWNER])
     with pytest.raises(Invalid, match=r"newer market.*`zarathustra network add`"):
         await publish_project(owner, load_artefacts(), TERMS)
-    assert await publish_project(owner, load_artefacts(), TERMS, force=True) == 2
+    assert await publish_project(owner, load_artefacts(), TERMS, accepted=parse_accept(force=True)) == 2

@@ -155,7 +155,7 @@ def enter_cabins(code: Code, step: int = 5) -> None:
     ],
 )
 def test_code_that_would_use_a_new_text_is_refused_with_the_share_of_rows(code: Code) -> None:
-    with pytest.raises(Invalid, match=r"line \d+ .*column 'shop'.*'deck' on about 20.0% of the test rows"):
+    with pytest.raises(Invalid, match=r"Line \d+ .*column 'shop'.*'deck' on about 20.0% of the test rows"):
         enter_cabins(code)
 
 

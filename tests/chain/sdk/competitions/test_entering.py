@@ -337,7 +337,7 @@ async def test_unrunnable_competition_is_rejected_before_any_payment(prepared):
         (owner, replace(terms, deadline=1), TEST_SET, "already passed"),
         (owner, replace(terms, deadline=2**39), TEST_SET, "latest one"),
         (owner, replace(terms, tolerance=Micro(2)), TEST_SET, "tolerance"),
-        (owner, terms, b"", "none was given"),
+        (owner, terms, b"", "not what the evaluator declares"),
         (owner, terms, TRAINING_FILE, "not what the evaluator declares"),
     ]
     for client, chosen, test_set, cause in cases:

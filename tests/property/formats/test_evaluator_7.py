@@ -61,12 +61,12 @@ def test_accepted_file_has_a_goal_exactly_if_it_imports_the_format(header):
 @given(
     st.lists(st.sampled_from(HARMLESS)),
     st.sampled_from(["\n", "\r\n"]),
-    st.sampled_from([7, 8, 10, 11, 12, 13, 30, 70]),
+    st.sampled_from([7, 8, 10, 11, 12, 13, 14, 30, 70]),
 )
 def test_declaration_is_found_after_docstrings_comments_and_imports(lines, newline, version):
     raw = newline.join([*lines, GOAL_DECLARATION.replace("7", str(version)), FUNCTION]).encode()
     assert versions.find_opt_in_format(raw) == f"evaluator/{version}"
-    assert bool(versions.find_later_format(raw)) == (version not in (7, 10, 12))
+    assert bool(versions.find_later_format(raw)) == (version not in (7, 10, 12, 13))
 
 
 @pytest.mark.parametrize("line", [GOAL_DECLARATION, LATER])

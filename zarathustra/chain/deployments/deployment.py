@@ -282,10 +282,11 @@ def parse_record(text: str) -> DeploymentRecord:
 
 def parse_document(document: Any) -> DeploymentRecord:
     """Parse a deployment from decoded JSON. Raises ValueError that names the invalid field."""
-    found = document.get("format", FORMAT) if isinstance(document, dict) else FORMAT
+    fields = document if isinstance(document, dict) else {}  # `validate_names` refuses anything else
+    found = fields.get("format", FORMAT)
     if found not in FORMATS:
         raise ValueError(f"format is {found!r}; this version reads {', '.join(FORMATS)}")
-    has_markets = found == MARKETS_FORMAT or (found != ONE_MARKET_FORMAT and "markets" in document)
+    has_markets = found == MARKETS_FORMAT or (found != ONE_MARKET_FORMAT and "markets" in fields)
     validate_names("deployment", document, (*FIELDS, "markets") if has_markets else FIELDS, optional=("markets",))
     contracts = _parse_contracts_by_name(
         document["contracts"], (*abi.CONTRACTS, *DESKS, abi.GATEWAYS, abi.OPERATOR_KEYS)

@@ -82,10 +82,8 @@ async def create_project(
     file = attach_data(evaluator if isinstance(evaluator, OwnFile) else read_own_file(evaluator), options.data)
     notes = {}
     if options.packages is None and (imports := list_packable_imports(file)):
-        options, notes = (
-            replace(options, packages=()),
-            {"packages": f"turned on, because your evaluator imports {', '.join(imports)}"},
-        )
+        options = replace(options, packages=())
+        notes["packages"] = f"turned on, because your evaluator imports {', '.join(imports)}"
     with nullcontext() if options.packages is None else importing_beside(file.path), collect_findings() as findings:
         findings.extend(options.findings)
         draft = await _create(folder, module, example, file, options, network, connect, findings)

@@ -153,7 +153,7 @@ def test_module_brings_a_data_file_scipy_and_the_owners_arrays(tmp_path):
         ({}, "", "1", ["absent"], "absent, which is not a top-level module"),
         ({}, "", "1", ["json"], "names json, which Python"),
         ({}, "", "1", ["../lab"], "as in an import statement"),
-        ({}, "import yaml", "1", None, r"`packages=\[\]`"),
+        ({"private.py": "A = 1"}, "import datetime, private", "private.A", None, "add 'private' to `packages`"),
     ],
 )
 def test_refusal_names_its_cause(tmp_path, files, imports, target, packages, message):

@@ -88,7 +88,7 @@ def test_library_conventions_work_and_each_useless_tensor_is_named(tmp_path):
     draft = create(tmp_path, LibraryModel().bfloat16(), SUM.replace("model(x)", "(model(x).logits + model(x)[0])"))
 
     assert draft.notes["unused"].endswith("depend on critic.weight, critic.bias, spare.weight, spare.bias")
-    assert "no gradient" not in str(draft)
+    assert "no gradient" not in " ".join(draft.warnings)
     assert not torch.compiler.is_compiling()
     train_and_compare(tmp_path, LibraryModel(), take_logits, [BATCH])
 
@@ -130,7 +130,7 @@ def test_module_that_sets_itself_up_in_its_first_call_is_accepted(tmp_path):
 def test_straight_through_layer_gets_a_warning(tmp_path):
     module = nn.Sequential(nn.Linear(2, 4), Net(lambda _, x: x + (x.round() - x).detach()), nn.Linear(4, 1))
 
-    assert "no gradient for `0.weight`, `0.bias`, as" in str(create(tmp_path, module, SUM))
+    assert "no gradient for `0.weight`, `0.bias`, as" in " ".join(create(tmp_path, module, SUM).warnings)
 
 
 def test_data_reach_operators_and_contributors(tmp_path):

@@ -72,10 +72,11 @@ def test_website_has_the_services_settings_and_routes_of_the_compose_file(object
     del services["prometheus"], services["alert-sender"]  # a cluster has its own
     containers = {name.removeprefix("net-"): pod["containers"][0] for name, pod in list_pods(objects)}
     assert containers["proxy"]["image"] == services["proxy"]["image"]
-    for name in services.keys() - {"proxy", "broker", "topics"}:
+    unset = {"LARGE", "BASES", "BASES_FOLDER", "MAX_TFLOP"}  # Compose passes these on, and runs `bases`, even then
+    for name in services.keys() - {"proxy", "broker", "topics", "bases"}:
         container = containers["gateway" if name == "mirror" else name]
         assert container["args"] == services[name]["command"]
-        required = services[name]["environment"].keys() - {"TMPDIR", "LARGE"}  # Compose passes on an unset LARGE
+        required = services[name]["environment"].keys() - {"TMPDIR", *unset}
         assert required <= {one["name"] for one in container["env"]}
     routes = list_routes(read_caddyfile(objects).replace("net-", ""))
     assert routes == list_routes((COMPOSE / "Caddyfile").read_text()) != []

@@ -201,6 +201,7 @@ class PrivateFolder(WebsiteFolder):
             "ALLOWED_RANGES": "",
             "LARGE": "false",
             "BASES": "",
+            "MAX_TFLOP": "",
             "RUNBOOKS_URL": "",
             **list_ipv6_variables(chain_id),
             "PEER_NETWORKS": PRIVATE_RANGES,

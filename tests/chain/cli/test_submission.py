@@ -203,7 +203,7 @@ async def test_payment_rerun_after_an_interrupted_broadcast_pays_once(
     assert await shell.fetch_paid() - before == price > 0
     if "publish" in command:
         assert "already open" in (await owner.run(*command)).out
-        command = (*command, "--force")
+        command = (*command, "--accept", "second-project")
     await owner.run(*command)  # after a reported success, repeating the command pays again
     assert await shell.fetch_paid() - before == 2 * price
 

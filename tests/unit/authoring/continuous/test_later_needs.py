@@ -27,7 +27,7 @@ OWN_FILES = {
 
 
 @pytest.fixture
-def pack(tmp_path, monkeypatch):
+def pack(tmp_path):
     """Return a function that packs for code that only a good model reaches, and returns the libraries and warnings."""
     files = dict(OWN_FILES)
     for name, source in LIBRARIES.items():
@@ -37,8 +37,6 @@ def pack(tmp_path, monkeypatch):
     for path, text in files.items():
         (tmp_path / path).parent.mkdir(exist_ok=True)
         (tmp_path / path).write_text(text)
-    providers = {name: [name] for name in (*LIBRARIES, "scipy", "pytest")}
-    monkeypatch.setattr("zarathustra.authoring.continuous.packing.installed.packages_distributions", lambda: providers)
 
     def run(branch, rest=""):
         source = f"def evaluate(model, rng):\n    if model(0) < 1:\n{indent(branch, 8 * ' ')}\n{dedent(rest)}"

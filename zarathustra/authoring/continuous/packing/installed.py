@@ -10,7 +10,7 @@ from dataclasses import dataclass
 from functools import cached_property
 from importlib import invalidate_caches
 from importlib.machinery import ModuleSpec
-from importlib.metadata import Distribution, distributions, packages_distributions
+from importlib.metadata import Distribution, distributions
 from importlib.util import find_spec
 from pathlib import Path
 from typing import Final
@@ -74,7 +74,6 @@ class Installation:
     """The modules that this process can import. Finding one does not run it."""
 
     def __init__(self) -> None:
-        self._providers = packages_distributions()
         self._found: dict[str, InstalledModule | None] = {}  # listing a library such as torch takes a second
 
     def find(self, name: str) -> InstalledModule | None:
@@ -86,7 +85,7 @@ class Installation:
         if (spec := _find_spec(name)) is None:
             return None
         paths = _list_paths(name, spec)
-        providers = [next(iter(distributions(name=one))) for one in sorted(set(self._providers.get(name, ())))]
+        providers = [next(iter(distributions(name=one))) for one in _list_providers(name)]
         owning = [one for one in providers if _has_installed(one, paths)]
         if owning and all(map(_is_from_index, owning)):
             return InstalledModule(name, paths, owning, is_library=True)
@@ -106,6 +105,20 @@ def importing_beside(evaluator: Path) -> Iterator[None]:
         for folder in added:
             with suppress(ValueError):  # the owner's code may have changed the path
                 sys.path.remove(folder)
+
+
+def _list_providers(name: str) -> list[str]:
+    """Return the names of the distributions that install a top-level module.
+
+    `packages_distributions` takes seconds, because it visits every file of every distribution.
+    """
+    installs = re.compile(rf"\n{re.escape(name)}[/.]").search
+
+    def provides(distribution: Distribution) -> bool:
+        declared = (distribution.read_text("top_level.txt") or "").split()
+        return name in declared if declared else bool(installs(f"\n{distribution.read_text('RECORD')}"))
+
+    return sorted({distribution.name for distribution in distributions() if provides(distribution)})
 
 
 def _find_spec(name: str) -> ModuleSpec | None:

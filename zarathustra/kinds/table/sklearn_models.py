@@ -23,6 +23,7 @@ from zarathustra.kinds.table.fitting import MAX_FREQUENT
 MAX_TREE_CATEGORIES: Final = 255  # scikit-learn's limit; rarer ones count as missing
 # scikit-learn's early stopping makes a stratified split, which fails on a class with one row.
 BOOSTING: Final = {"early_stopping": False, "l2_regularization": 1.0, "random_state": 0}
+CLIPPING_MARGIN: Final = 0.5  # of a column's training range, on each side
 ALPHAS: Final = np.logspace(-1, 4, 11)
 
 
@@ -66,7 +67,7 @@ def find_best_round(model: Any, inputs: Array, targets: Array, *, metric: str, w
 def fit_linear_pipeline(table: RawPreprocessing, inputs: Array, targets: Array, *, weights: Array | None = None) -> Any:
     """Fit ridge or logistic regression, with indicators for the month, weekday and hour of each date.
 
-    Inputs are clipped to their training range, so that one extreme typo cannot dominate the score.
+    Inputs far outside their training range are clipped, so that one extreme typo cannot dominate the score.
     """
     encoder = _build_linear_encoder(table, inputs)
     with warnings.catch_warnings(action="ignore"):  # nearly converged is good enough, and a column may be empty
@@ -85,7 +86,7 @@ def _build_linear_encoder(table: RawPreprocessing, inputs: Array) -> Any:
     numbers = [position for position, column in enumerate(table.columns) if not column.categories]
     texts = [position for position, column in enumerate(table.columns) if column.categories]
     imputer = SimpleImputer(strategy="median", keep_empty_features=True)
-    scaling = make_pipeline(_Center(with_std=False), imputer, MinMaxScaler(clip=True), StandardScaler())
+    scaling = make_pipeline(_Center(with_std=False), imputer, _Clip(clip=True), StandardScaler())
     categories = [_find_frequent_codes(inputs[:, position], MAX_FREQUENT) for position in texts]
     one_hot = OneHotEncoder(categories=categories, handle_unknown="ignore")
     calendar = list_calendar_steps(table, is_one_hot=True)
@@ -99,6 +100,15 @@ class _Center(StandardScaler):  # type: ignore[misc]
         super().fit(inputs)
         self.mean_: Array = np.nan_to_num(self.mean_).astype(np.float32).astype(np.float64)
         return self
+
+
+class _Clip(MinMaxScaler):  # type: ignore[misc]
+    """Clips beyond the training range. Ordinary new rows exceed it a little, and would dominate a good fit's error."""
+
+    def fit(self, inputs: Array, _targets: Any = None) -> Any:
+        low, high = inputs.min(axis=0), inputs.max(axis=0)
+        margin = CLIPPING_MARGIN * (high - low)
+        return super().fit(np.stack([low - margin, high + margin]))
 
 
 def _find_frequent_codes(codes: Array, most: int) -> Array:

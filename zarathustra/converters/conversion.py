@@ -22,7 +22,7 @@ from zarathustra.converters.tabular.columns import DECLARE_TABLE, Columns
 from zarathustra.converters.tabular.names import are_default_names
 from zarathustra.converters.verification import Original, verify
 from zarathustra.core.errors import Invalid
-from zarathustra.core.findings import Finding, Rule, decide
+from zarathustra.core.findings import Finding, Rule, decide_and_warn
 from zarathustra.core.formatting.sentences import to_sentence
 from zarathustra.core.reasons import Reason
 from zarathustra.formats.architecture import Architecture
@@ -69,8 +69,8 @@ class _Project:
     readings: dict[type, Reading] = field(default_factory=dict)
 
 
-def _refuse(finding: Finding) -> None:
-    decide([finding])
+def _refuse_or_warn(finding: Finding) -> None:
+    decide_and_warn([finding], (), partial(warnings.warn, stacklevel=4))
 
 
 def import_model(  # noqa: PLR0913  (what is known of the project, and how strict to be)
@@ -82,7 +82,7 @@ def import_model(  # noqa: PLR0913  (what is known of the project, and how stric
     outputs: Wanted = None,
     targets: Array | None = None,
     fitted_on: Any = None,
-    report: Callable[[Finding], None] = _refuse,
+    report: Callable[[Finding], None] = _refuse_or_warn,
     needs_fitted_on: bool = False,
 ) -> bytes:
     """Convert a fitted model, or its file given as a path or bytes, to a project's model file, and verify the result.
@@ -104,7 +104,7 @@ def import_model(  # noqa: PLR0913  (what is known of the project, and how stric
     default refuses the model. Without the table, signs of an edit give a warning, or with `needs_fitted_on` a finding.
 
     Raises Invalid if the model is unsupported, does not fit the project, or predicts differently after the conversion.
-    Warns if it has to guess how the model saw the data.
+    If it has to guess how the model saw the data, `report` gets a finding too, and by default warns.
     """
     members, weights = list_members(model)
     loaded = list(map(load_model, members))
@@ -125,7 +125,7 @@ def import_model(  # noqa: PLR0913  (what is known of the project, and how stric
         for member in loaded:
             converted.append(_convert_and_verify(member, project, notes))
     for note in dict.fromkeys(notes):
-        warnings.warn(note, stacklevel=2)
+        report(Finding(Rule.CONVERSION_NOTE, note))
     adapted, content = converted[0]
     if len(converted) > 1:
         adapted = [_average(parts, weights, wanted) for parts in zip(*(one for one, _ in converted), strict=True)]

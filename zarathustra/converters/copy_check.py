@@ -18,7 +18,7 @@ from zarathustra.converters.loading import summarize
 from zarathustra.converters.module_snapshot import list_state, preserving_state
 from zarathustra.converters.patched_methods import remove_mixed_precision
 from zarathustra.converters.torch_utils import copy_module
-from zarathustra.core.errors import Invalid
+from zarathustra.core.findings import Finding, Refusal, Rule
 from zarathustra.core.reasons import Reason
 
 # Passes a tensor to the module: it returns a clone on the module's device, and floats in the module's type.
@@ -82,7 +82,8 @@ def check_copy(module: nn.Module, run: Run) -> list[str]:
         with preserving_state(module):
             module.eval()  # like the copy
             cause = _explain(module, copied)
-    raise Invalid(Reason.BAD_ARGUMENT, f"the module must be copied to be converted, but its copy {symptom}. {cause}")
+    why = f"the module must be copied to be converted, but its copy {symptom}. {cause}"
+    raise Refusal([Finding(Rule.INEXACT_CONVERSION, why, reason=Reason.BAD_ARGUMENT)])
 
 
 def _copy_twice(module: nn.Module) -> nn.Module:

@@ -14,6 +14,7 @@ from zarathustra.converters.tabular.columns import BATCH_ROWS, Columns
 from zarathustra.converters.tabular.new_rows import generate_rows, is_covered, repair_dates
 from zarathustra.converters.ties import find_near_ties
 from zarathustra.core.errors import Invalid
+from zarathustra.core.findings import Refusal, Rule
 from zarathustra.core.reasons import Reason
 from zarathustra.formats.architecture import Architecture
 from zarathustra.formats.nodes import Input
@@ -132,7 +133,7 @@ def _require_rounding(differences: Array, name: str, original: Original) -> None
     wrong = int((differences > 1).sum())
     if original.is_exact or wrong > NEAR_THRESHOLDS * len(differences):
         why = f"{_describe_difference(wrong, len(differences), name)}, by up to {differences.max():.3g} times"
-        raise Invalid(Reason.BAD_SHAPE, f"{why} the tolerance{_describe_cause(original.columns)}")
+        raise Refusal.of(Rule.INEXACT_CONVERSION, f"{why} the tolerance{_describe_cause(original.columns)}")
 
 
 def _describe_difference(wrong: int, count: int, name: str) -> str:

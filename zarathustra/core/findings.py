@@ -1,13 +1,15 @@
 """Findings of the checks that run before money moves, the table of their rules, and the policy that decides.
 
-A check returns `Finding`s. It raises none of them, and never sees what the user has accepted. A command collects the
+A check returns `Finding`s, and never sees what the user has accepted. A command collects the
 findings of all its checks, and calls `decide` once:
 
     accepted = parse_accept(["weak-baseline"])
     for finding in decide([*check_files(project), *check_terms(project)], accepted):
         warn(finding.describe())
 
-A guess may warn or object. Only a measurement or an exact rule may be an error.
+A guess may warn or object. Only a measurement or an exact rule may be an error. If an error leaves the next step
+nothing to work with, such as a goal that gives no scale, `Refusal.of` ends the command, and `collect_findings` adds
+what was found before. Malformed arguments and files break no rule, and raise a plain `Invalid`.
 """
 
 from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
@@ -66,6 +68,42 @@ class Rule(StrEnum):
     # Folders, tickets and users' programs store these ids, so never rename one.
 
     # Creating a project
+    CONSTANT_BEATS_BASELINE = (
+        "constant-beats-baseline",
+        Level.ERROR,
+        Reason.BAD_DATA,
+        "Your own baseline is no better than a constant.",
+    )
+    UNPREDICTABLE_TARGET = (
+        "unpredictable-target",
+        Level.ERROR,
+        Reason.BAD_DATA,
+        "A target has so large an offset that float32 leaves little of it.",
+    )
+    COPIED_TARGET = (
+        "copied-target",
+        Level.ERROR,
+        Reason.BAD_DATA,
+        "A module's input, or your baseline's file of predictions, is a copy of the target.",
+    )
+    NON_CAUSAL_MODEL = (
+        "non-causal-model",
+        Level.ERROR,
+        Reason.BAD_GRAPH,
+        "With some weights, a prediction can see the token that it is scored against.",
+    )
+    REVERSED_LOSS = (
+        "reversed-loss",
+        Level.ERROR,
+        Reason.BAD_SETTING,
+        "Your `loss` prefers the predictions for other rows, so its direction is wrong.",
+    )
+    DOMINANT_ROW = (
+        "dominant-row",
+        Level.ERROR,
+        Reason.BAD_DATA,
+        "A label is so rare that one hidden row decides much of the score.",
+    )
     WEAK_BASELINE = (
         "weak-baseline",
         Level.OBJECTION,
@@ -119,6 +157,12 @@ class Rule(StrEnum):
         Level.OBJECTION,
         Reason.BAD_DATA,
         "A target has so large an offset that float32 blurs it.",
+    )
+    ABSENT_CLASS = (
+        "absent-class",
+        Level.OBJECTION,
+        Reason.BAD_DATA,
+        "No hidden row has some class, so never predicting it raises macro F1.",
     )
     SCORED_PADDING = (
         "scored-padding",
@@ -266,6 +310,30 @@ class Rule(StrEnum):
     )
 
     # Environments and evaluators
+    UNSUITABLE_GOAL = (
+        "unsuitable-goal",
+        Level.ERROR,
+        Reason.BAD_TERMS,
+        "The goal is not clearly better than your module, or is beyond the best possible value.",
+    )
+    UNSUPPORTED_WRAPPER = (
+        "unsupported-wrapper",
+        Level.ERROR,
+        Reason.BAD_ARGUMENT,
+        "The model needs a wrapper of its environment that operators do not run.",
+    )
+    NEW_STATISTICS = (
+        "new-statistics",
+        Level.ERROR,
+        Reason.BAD_ARGUMENT,
+        "The model is trained, but its `VecNormalize` has seen almost no observations.",
+    )
+    LOST_STATISTICS = (
+        "lost-statistics",
+        Level.OBJECTION,
+        Reason.BAD_ARGUMENT,
+        "The model was trained with `VecNormalize`, and may lack its statistics now.",
+    )
     DEPENDENT_EPISODES = (
         "dependent-episodes",
         Level.ERROR,
@@ -394,6 +462,60 @@ class Rule(StrEnum):
     )
 
     # Publishing
+    NOBODY_CAN_WIN = (
+        "nobody-can-win",
+        Level.ERROR,
+        Reason.BAD_TERMS,
+        "Not even a perfect model could prove the minimum gain.",
+    )
+    NONDETERMINISTIC_TEST = (
+        "nondeterministic-test",
+        Level.ERROR,
+        Reason.BAD_EVALUATOR,
+        "Two runs with the same seed give different scores.",
+    )
+    UNPORTABLE_TEST = (
+        "unportable-test",
+        Level.ERROR,
+        Reason.BAD_EVALUATOR,
+        "The evaluator fails, or exceeds the tolerance, with other CPU kernels or another Python.",
+    )
+    IGNORED_MODEL = (
+        "ignored-model",
+        Level.ERROR,
+        Reason.BAD_EVALUATOR,
+        "Every model gets the same score.",
+    )
+    SCORED_INVALID_MODEL = (
+        "scored-invalid-model",
+        Level.ERROR,
+        Reason.BAD_EVALUATOR,
+        "The evaluator gives a score to an invalid model, such as one with NaN weights.",
+    )
+    NEGATIVE_LOSSES = (
+        "negative-losses",
+        Level.ERROR,
+        Reason.BAD_EVALUATOR,
+        "Some losses are negative, so clipping them can rank a worse model first.",
+    )
+    UNSCORABLE_SAMPLES = (
+        "unscorable-samples",
+        Level.ERROR,
+        Reason.BAD_EVALUATOR,
+        "Some seeds generate samples on which the metric is undefined.",
+    )
+    MEMORIZABLE_ROWS = (
+        "memorizable-rows",
+        Level.ERROR,
+        Reason.BAD_EVALUATOR,
+        "The test draws from public rows, and memorizing them gains too much.",
+    )
+    SPENT_TEST_SET = (
+        "spent-test-set",
+        Level.ERROR,
+        Reason.BAD_ARGUMENT,
+        "Another competition has released this test set, or still may.",
+    )
     SECOND_PROJECT = (
         "second-project",
         Level.OBJECTION,
@@ -508,6 +630,12 @@ class Rule(StrEnum):
         Reason.BAD_TERMS,
         "The terms have no cap on rewards.",
     )
+    SHIFTED_BASELINE = (
+        "shifted-baseline",
+        Level.WARNING,
+        Reason.BAD_TERMS,
+        "Operators measured another score for the baseline than creation did, and the cap counts from theirs.",
+    )
     SHORT_ATTEMPTS = (
         "short-attempts",
         Level.OBJECTION,
@@ -578,7 +706,7 @@ class Rule(StrEnum):
         "clipped-losses",
         Level.WARNING,
         Reason.BAD_EVALUATOR,
-        "Many of the baseline's losses are clipped.",
+        "Some of a model's losses or scores are clipped, so its true score differs.",
     )
     NEEDS_POSITIVE_SCORE = (
         "needs-positive-score",
@@ -692,6 +820,18 @@ class Rule(StrEnum):
     )
 
     # Converting an entry
+    INEXACT_CONVERSION = (
+        "inexact-conversion",
+        Level.ERROR,
+        Reason.BAD_SHAPE,
+        "The converted model, or a copy of the module, predicts differently than the original.",
+    )
+    CONVERSION_NOTE = (
+        "conversion-note",
+        Level.WARNING,
+        Reason.BAD_DATA,
+        "The converter had to guess how the model saw the data, or has changed its outputs.",
+    )
     EDITED_TABLE = (
         "edited-table",
         Level.OBJECTION,
@@ -878,6 +1018,30 @@ class Rule(StrEnum):
         Reason.BOND_AT_RISK,
         "The project has a gate, or needs a sandbox that this machine lacks, so the model was not tried.",
     )
+    UNSURE_WIN = (
+        "unsure-win",
+        Level.WARNING,
+        Reason.BOND_AT_RISK,
+        "The model's gain is so near to the test's noise that it may miss.",
+    )
+    OTHER_FROZEN_WEIGHTS = (
+        "other-frozen-weights",
+        Level.WARNING,
+        Reason.BOND_AT_RISK,
+        "An adapter is WORSE, perhaps because it was trained on other frozen weights.",
+    )
+    REDUCED_REWARD = (
+        "reduced-reward",
+        Level.WARNING,
+        Reason.BOND_AT_RISK,
+        "The project has paid for more progress than it has made, so the cap can reduce your reward.",
+    )
+    NOTHING_TO_WIN = (
+        "nothing-to-win",
+        Level.WARNING,
+        Reason.BOND_AT_RISK,
+        "The project is closed, or lacks the funds to pay a reward.",
+    )
     PRICE_NEEDED = (
         "price-needed",
         Level.ERROR,
@@ -954,10 +1118,16 @@ class Refusal(Invalid):
 
     has_own_remedy = True
 
-    def __init__(self, findings: Sequence[Finding], warnings: Sequence[Finding] = ()) -> None:
+    def __init__(self, findings: Sequence[Finding], warnings: Sequence[Finding] = (), **details: object) -> None:
         self.findings, self.warnings = tuple(findings), tuple(warnings)
         first = self.findings[0]
-        super().__init__(first.reason or first.rule.reason, " ".join(self._list_lines()))
+        super().__init__(first.reason or first.rule.reason, " ".join(self._list_lines()), **details)
+
+    @classmethod
+    def of(cls, rule: Rule, message: str, **details: object) -> Self:
+        """Return the refusal for an error after which no further check can run."""
+        listed = " ".join(f"{name}={value}" for name, value in details.items())
+        return cls([Finding(rule, f"{message} ({listed})" if details else message)], (), **details)
 
     def __str__(self) -> str:
         separator = "\n" if len(self.findings) > 1 else " "
@@ -974,12 +1144,27 @@ class Refusal(Invalid):
         return lines
 
 
-def decide(findings: Iterable[Finding], accepted: Collection[Rule] = frozenset()) -> tuple[Finding, ...]:
+def decide(
+    findings: Iterable[Finding], accepted: Collection[Rule] = frozenset(), *, deferred: Collection[Rule] = frozenset()
+) -> tuple[Finding, ...]:
     """Raise Refusal with all findings that stop a command, in their order. Otherwise return those to show as warnings.
 
     An accepted objection is still shown, because its details may have changed since the user accepted it. If only
-    outages stop the command, this raises Retry with the same message instead.
+    outages stop the command, this raises Retry with the same message instead. The `deferred` objections will stop a
+    later command, so they do not cause a refusal, but are listed in one.
     """
+    findings = list(findings)
+    stopping, shown = _divide(findings, accepted)
+    if all(finding.rule in deferred for finding in stopping):
+        return tuple(_divide(findings, {*accepted, *deferred})[1])
+    refusal = Refusal(stopping, shown)
+    if all(finding.is_temporary for finding in stopping):
+        raise Retry(refusal.reason, refusal.message).with_own_remedy()
+    raise refusal
+
+
+def _divide(findings: Iterable[Finding], accepted: Collection[Rule]) -> tuple[list[Finding], list[Finding]]:
+    """Return the findings that stop a command, and those that are only shown."""
     stopping, shown = [], []
     for finding in dict.fromkeys(findings):
         is_silenced = finding.rule.level is Level.WARNING and finding.rule in accepted
@@ -987,12 +1172,7 @@ def decide(findings: Iterable[Finding], accepted: Collection[Rule] = frozenset()
             stopping.append(finding)
         elif not is_silenced:
             shown.append(finding)
-    if not stopping:
-        return tuple(shown)
-    refusal = Refusal(stopping, shown)
-    if all(finding.is_temporary for finding in stopping):
-        raise Retry(refusal.reason, refusal.message).with_own_remedy()
-    raise refusal
+    return stopping, shown
 
 
 def is_stopping(finding: Finding, accepted: Collection[Rule]) -> bool:
@@ -1006,6 +1186,12 @@ def has_error(findings: Iterable[Finding]) -> bool:
     return any(finding.rule.level is Level.ERROR for finding in findings)
 
 
+def stop_at_error(findings: Sequence[Finding], accepted: Collection[Rule] = frozenset()) -> None:
+    """Refuse before the next expensive step. An objection waits, so that one refusal lists all of them."""
+    if has_error(findings):
+        decide(findings, accepted)
+
+
 def decide_and_warn(findings: Iterable[Finding], accepted: Collection[Rule], warn: Callable[[str], None]) -> None:
     """Raise as `decide` does, or else pass the text of each remaining finding to `warn`."""
     for finding in decide(findings, accepted):
@@ -1013,11 +1199,18 @@ def decide_and_warn(findings: Iterable[Finding], accepted: Collection[Rule], war
 
 
 @contextmanager
-def collect_findings() -> Iterator[list[Finding]]:
-    """Yield a list for findings. If the block then fails, they are added to its error, which one of them may cause."""
+def collect_findings(accepted: Collection[Rule] = frozenset()) -> Iterator[list[Finding]]:
+    """Yield a list for findings. If the block then fails, they join its refusal, or become notes of its other error."""
     findings: list[Finding] = []
     try:
         yield findings
+    except Refusal as refusal:
+        undecided = [finding for finding in findings if finding not in refusal.warnings]
+        stopping, shown = _divide([*refusal.findings, *undecided], accepted)
+        complete = Refusal(stopping or refusal.findings, [*refusal.warnings, *shown], **refusal.details)
+        for note in getattr(refusal, "__notes__", ()):
+            complete.add_note(note)
+        raise complete.with_traceback(refusal.__traceback__) from refusal.__cause__
     except Invalid as error:
         for finding in dict.fromkeys(findings):
             error.add_note(finding.describe())

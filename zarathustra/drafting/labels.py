@@ -136,21 +136,28 @@ def describe_absent_classes(names: Sequence[str], metric: Metric) -> str:
 
 
 def leave_out_absent_classes(
-    evaluator: Mapping[str, Any], hidden: Encoded, classes: Sequence[str], notes: dict[str, str]
-) -> dict[str, Any]:
+    evaluator: Mapping[str, Any], hidden: Encoded, classes: Sequence[str], notes: dict[str, str], *, is_open: bool
+) -> tuple[dict[str, Any], list[Finding]]:
     """Return a table's or prediction file's evaluator, in which only the classes of hidden rows count.
 
     Macro F1 would otherwise count any other of the `classes` as 0 once it is predicted, so that never predicting it
-    would pass for a gain.
+    would pass for a gain. Operators take no list of classes beside an open architecture, so that gets an objection.
     """
     unlisted = {name: value for name, value in evaluator.items() if name != "labels"}
     if not get_metric(evaluator["metric"]).counts_absent_classes or hidden.targets.ndim > 1:
-        return unlisted
+        return unlisted, []
     sizes = np.bincount(hidden.targets, hidden.weights, minlength=len(classes))
     if not (absent := [name for name, size in zip(classes, sizes, strict=False) if not size]):
-        return unlisted
+        return unlisted, []
+    if is_open:
+        message = (
+            f"No hidden row has these classes: {abbreviate_classes(absent)}. Macro F1 counts such a class as 0 once it "
+            "is predicted, so never predicting it can pass for a gain."
+        )
+        remedy = "Remove the rows of these classes, hide some of them, or use `metric='log-loss'` (--metric log-loss)."
+        return unlisted, [Finding(Rule.ABSENT_CLASS, message, remedy)]
     notes["not counted"] = f"{abbreviate_classes(absent)}, which no hidden row has as its label"
-    return {**unlisted, "labels": np.flatnonzero(sizes).tolist()}
+    return {**unlisted, "labels": np.flatnonzero(sizes).tolist()}, []
 
 
 def describe_rare_classes(hidden_rows: Mapping[str, int]) -> dict[str, str]:
@@ -179,7 +186,7 @@ def choose_group_name(columns: Columns) -> str:
 
 
 def check_target_precision(fitted: Supervised, columns: Columns, target: str) -> list[Finding]:
-    """Return a finding for each target that float32 blurs. Raises Invalid(BAD_DATA) if little of them is left."""
+    """Return a finding for each target that float32 blurs."""
     if not is_unscaled(fitted) or fitted.target.classes:  # any other target is standardized
         return []
     findings = []
@@ -191,6 +198,7 @@ def check_target_precision(fitted: Supervised, columns: Columns, target: str) ->
             f"deviation is {spread:.3g}. Subtract an offset such as {np.floor(values.min()):.0f} from it."
         )
         if error > MAX_ROUNDING * spread > 0:
-            raise Invalid(Reason.BAD_DATA, text)
-        findings += [Finding(Rule.ROUNDED_TARGET, text)] if error > NOTABLE_ROUNDING * spread else []
+            findings.append(Finding(Rule.UNPREDICTABLE_TARGET, text))
+        elif error > NOTABLE_ROUNDING * spread:
+            findings.append(Finding(Rule.ROUNDED_TARGET, text))
     return findings

@@ -13,10 +13,11 @@ async def read_contributor_warnings(connection: AsyncConnection, project: Projec
     """Warn if the cap is likely to reduce an honest reward."""
     if project.capped_total is None or project.obstacle or project.measure is None or project.champion_score is None:
         return []
-    return [
+    findings = [
         *check_allowance(project.measure, project.terms.rewards, project.ledger, project.champion_score),
         *check_test_noise(project.terms.rewards, await read_baseline_error(connection, project.project_id)),
     ]
+    return list(map(str, findings))
 
 
 def list_owner_warnings(project: Project, deployment: Deployment, successor_command: str) -> list[str]:
@@ -25,7 +26,8 @@ def list_owner_warnings(project: Project, deployment: Deployment, successor_comm
         return []
     command = successor_command if deployment.get_newest_release().caps_rewards else None
     estimate = project.about.baseline_score if project.about else None
-    return [
+    findings = [
         *check_uncapped(project.measure, project.terms.rewards, successor_command=command),
         *check_baseline(project.measure, project.terms.rewards, estimate=estimate, measured=project.baseline_score),
     ]
+    return list(map(str, findings))

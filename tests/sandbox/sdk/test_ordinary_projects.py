@@ -433,6 +433,7 @@ def test_correct_project_is_accepted_with_only_true_warnings(name, tmp_path, mon
     (terms,) = tmp_path.glob("*/terms.toml")
     monkeypatch.setattr(secrets, "token_bytes", Random(1).randbytes)
     report = zarathustra.check_project(terms.parent)
+    assert len(str(report).splitlines()) < 24, str(report)  # the command adds its next step
     if expected_of_check is None:
         assert [finding for finding in report.findings if finding.rule not in ABOUT_THE_JOB] == []
     else:

@@ -110,3 +110,31 @@ def test_failure_after_a_finding_names_it():
         raise Invalid(Reason.BAD_SHAPE, "the copy differs")
 
     assert caught.value.__notes__ == [WEAK.describe()]
+
+
+def test_error_that_ends_the_checks_is_refused_together_with_the_earlier_findings():
+    accepted = Finding(Rule.LEAKED_TARGET, "A column leaks.")
+    with pytest.raises(Refusal) as caught, collect_findings({accepted.rule}) as findings:  # noqa: PT012
+        findings += [WEAK, accepted]
+        raise Refusal.of(Rule.UNPORTABLE_TEST, "the rounds differ", seed="ab")
+
+    assert [finding.rule for finding in caught.value.findings] == ["unportable-test", "weak-baseline"]
+    assert (caught.value.warnings, caught.value.details) == ((accepted,), {"seed": "ab"})
+    assert "(seed=ab)" in str(caught.value)
+
+
+def test_refusal_does_not_repeat_its_findings_as_notes():
+    with pytest.raises(Refusal) as caught, collect_findings() as findings:  # noqa: PT012
+        findings.append(WEAK)
+        decide(findings)
+
+    assert (caught.value.findings, hasattr(caught.value, "__notes__")) == ((WEAK,), False)
+
+
+def test_deferred_objection_causes_no_refusal_but_is_listed_in_one():
+    other = Finding(Rule.LEAKED_TARGET, "A column leaks.")
+
+    assert decide([WEAK], deferred={WEAK.rule}) == (WEAK,)
+    with pytest.raises(Refusal) as caught:
+        decide([WEAK, other], deferred={WEAK.rule})
+    assert caught.value.findings == (WEAK, other)

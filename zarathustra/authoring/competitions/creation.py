@@ -21,7 +21,7 @@ from zarathustra.authoring.competitions.prediction_baseline import predict_test_
 from zarathustra.authoring.competitions.split_table import keep_title, save_split
 from zarathustra.authoring.templates.descriptions import build_default_title, describe_inputs, describe_project
 from zarathustra.core.errors import Invalid
-from zarathustra.core.findings import Finding, Rule
+from zarathustra.core.findings import Finding, Rule, collect_findings
 from zarathustra.core.reasons import Reason
 from zarathustra.datasets.features import take_rows
 from zarathustra.datasets.sources import Table
@@ -30,7 +30,7 @@ from zarathustra.datasets.tokens import is_text_file
 from zarathustra.drafting.baselines.extreme_targets import leave_out_extreme_targets
 from zarathustra.drafting.baselines.problem import Problem
 from zarathustra.drafting.baselines.validation import Validation, require_useful_own_model, warn_about_useless_baseline
-from zarathustra.drafting.findings import review_findings
+from zarathustra.drafting.findings import list_waived, review_findings
 from zarathustra.drafting.labels import Encoded, check_target_precision, leave_out_absent_classes
 from zarathustra.drafting.leakage import warn_about_leakage
 from zarathustra.drafting.memory import explaining_memory_errors
@@ -42,8 +42,11 @@ from zarathustra.formats.preprocessing import (
     Media,
     Supervised,
     Tabular,
+    encode_preprocessing,
     list_targets,
 )
+from zarathustra.formats.source_checks import check_for_secret
+from zarathustra.formats.spec import ProjectSpec
 from zarathustra.kinds.loading import load_table_and_split_keys
 from zarathustra.kinds.originals import attach_originals
 from zarathustra.kinds.predictions.competition import build_prediction_parts
@@ -52,7 +55,7 @@ from zarathustra.kinds.table.unused_columns import list_unused_texts, warn_about
 from zarathustra.kinds.text.competition import build_text_parts
 from zarathustra.sdk.competitions.sealing import load_secrets
 from zarathustra.sdk.evaluation.label_check import check_labels
-from zarathustra.sdk.projects.folder import list_split_tables, require_empty
+from zarathustra.sdk.projects.folder import PREPROCESSING, list_split_tables, require_empty
 
 __all__ = ["Draft", "Encoded", "Options", "build_competition", "init_competition", "write_draft"]
 
@@ -130,14 +133,21 @@ def build_row_parts(table: Table, keys: Array | None, options: Options, *, title
     notes = {**describe_inputs(layout.features), **_describe_labels(fitted), **layout.features.notes}
     notes |= layout.split.notes
     hidden = encode_rows(fitted, take_rows(layout.columns, layout.split.hidden), table.target, notes)
-    evaluator = leave_out_absent_classes(layout.evaluator, hidden, fitted.target.classes, notes)
+    is_open = ProjectSpec(architecture=layout.architecture).has_open_architecture
+    evaluator, absent = leave_out_absent_classes(
+        layout.evaluator, hidden, fitted.target.classes, notes, is_open=is_open
+    )
     problem = build_problem(layout.architecture, fitted, training, evaluator, layout.folds)
     used = set(get_kind(fitted).input_names)
     findings = [*copy_findings, *_check_targets(table, layout, used, options), *check_texts(fitted, table.columns)]
-    if options.model is None:  # training takes long, and adds no finding that stops creation
-        review_findings(findings, options)
-    check_test_set(problem, hidden, notes, min_rows=options.min_hidden_rows)
-    baseline, validation, baseline_findings = _choose_baseline(problem, layout, options, notes)
+    findings += absent
+    about_categories = check_for_secret(PREPROCESSING, encode_preprocessing(fitted))
+    with collect_findings(list_waived(options)) as so_far:
+        so_far += [*findings, *about_categories]
+        if options.model is None:  # training takes long, and adds no finding that stops creation
+            review_findings(so_far, options)
+        check_test_set(problem, hidden, notes, min_rows=options.min_hidden_rows)
+        baseline, validation, baseline_findings = _choose_baseline(problem, layout, options, notes)
     findings += [*baseline_findings, *warn_about_unused_texts(table, list_unused_texts(table, used))]
     if training.stored_rows < len(training.targets):
         notes["operators' copy"] = f"the last {training.stored_rows:,} public images; entrants get all as files"

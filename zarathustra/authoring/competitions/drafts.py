@@ -39,19 +39,28 @@ from zarathustra.formats import metrics
 from zarathustra.formats.evaluators.holdout import BLOCKS
 from zarathustra.formats.measures import Measure
 from zarathustra.formats.metadata import RELEASE_KEY, declare_counting, link_preprocessing, set_leaderboard
+from zarathustra.formats.model_file import read_model
 from zarathustra.formats.preprocessing import encode_preprocessing
 from zarathustra.formats.release_key import embed_private_key
 from zarathustra.formats.spec import ProjectSpec
 from zarathustra.formats.strict_json import encode_document
 from zarathustra.relaying.public_split import choose_step, round_score
-from zarathustra.scoring.holdout import OUT_OF_RANGE, compute_lower_bound
+from zarathustra.scoring.engines import build_graph
+from zarathustra.scoring.holdout import OUT_OF_RANGE, compute_lower_bound, score_blocks
 from zarathustra.sdk.competitions.entry_rules import describe_entry_rules
 from zarathustra.sdk.competitions.sealing import seal_leaderboard
 from zarathustra.sdk.projects.defaults import choose_fee, compute_scoring_work, count_attempt_blocks
 from zarathustra.sdk.projects.definition import Artefacts
 from zarathustra.sdk.projects.fees import check_fees, check_gas, compute_fee, describe_coverage
 from zarathustra.sdk.projects.folder import DATA
-from zarathustra.sdk.projects.prize_and_bond import MIN_FULL_GAIN, GuaranteedPrize, compute_loss, derive_prize
+from zarathustra.sdk.projects.prize_and_bond import (
+    MIN_FULL_GAIN,
+    GuaranteedPrize,
+    compute_loss,
+    derive_prize,
+    differs_from_estimate,
+    round_hidden_score,
+)
 from zarathustra.sdk.projects.saved_findings import remember_accepted, save_findings
 from zarathustra.sdk.projects.terms_templates import (
     MAX_REWARD,
@@ -62,13 +71,14 @@ from zarathustra.sdk.projects.terms_templates import (
     write_prize_terms,
     write_terms,
 )
+from zarathustra.sdk.publishing.public_secrets import check_public_files
 from zarathustra.starter_kit.prize import GUARANTEED
 from zarathustra.store.cid import parse_cid
 from zarathustra.store.unixfs import compute_cid
 
 FEW_ROWS: Final = 5_000  # with fewer hidden rows, many real improvements cannot be proven
 NOTHING: Final = GuaranteedPrize(Wei(0), Wei(0), Wei(1))  # the prize of a class
-CANCELLING: Final = "After the first day, or the period that your network sets, you cannot cancel."
+CANCELLING: Final = "After a grace period, you cannot cancel."  # `publish` names the network's
 ALMOST_PERFECT: Final = "The baseline is almost perfect, so there is little to win. Does an input leak the target?"
 NO_PRIZE: Final = (
     "Without a prize, only a statistically proven gain is paid, and often nobody wins. With a `prize` (--prize) such "
@@ -135,9 +145,9 @@ class Draft:
         """Return a paragraph on how much better than the baseline a model must be to get paid."""
         measure, prize = self.measure, self.prize
         if isinstance(prize, GuaranteedPrize):
-            baseline = _estimate_baseline(self.validation, measure)
+            baseline = Micro(self.artefacts.spec.metadata.baseline_score or 0)
             offer = f"{prize.describe(self.token, measure, baseline)} {self.validation.remark}".strip()
-            if prize.amount:
+            if prize.amount and baseline == _estimate_baseline(self.validation, measure):
                 offer += self._describe_rounding(baseline)
             if not measure.is_plain_gain:
                 offer += f"\n{self._describe_luck(prize)}"
@@ -166,19 +176,15 @@ class Draft:
         shown, exact = self.measure.format_value(published), self.measure.format_value(measured)
         if shown == exact:
             return ""
-        return (
-            f"\nThe rule above starts from {shown}, the baseline's published score, which is rounded to protect the "
-            f"hidden labels. The prize is paid for the gain over its exact score, {exact}."
-        )
+        return f"\nGains count from the exact {exact}, which is published as {shown}."
 
     def _describe_luck(self, prize: GuaranteedPrize) -> str:
         if not self.provable_gain:  # as with a tagger that finds no entity
             return "The margin for luck cannot be estimated, because the baseline scores the same on any rows."
         smallest = self.measure.format_gain(self.provable_gain + prize.min_gain)
         return (
-            f"The smallest gain that can win is about {smallest} in {self.measure.name}. A proven gain is the measured "
-            f"one minus about {self.measure.format_gain(self.provable_gain)} for luck, and more test rows lower that "
-            "margin."
+            f"The smallest gain that can win is about {smallest} in {self.measure.name}. More test rows lower the "
+            f"margin for luck, about {self.measure.format_gain(self.provable_gain)}."
         )
 
 
@@ -200,7 +206,8 @@ def build_draft(parts: Parts, options: Options) -> Draft:
     spec = ProjectSpec(architecture=parts.architecture, evaluator=evaluator, preprocessing=preprocessing)
     _require_defined_metric(spec, parts)
     measure = spec.measure
-    baseline, margins = _estimate_baseline(validation, measure), _estimate_margins(validation, hidden.rows)
+    baseline, correction = _settle_estimate(spec, parts, test_set, options)
+    margins = _estimate_margins(validation, hidden.rows)
     provable = _estimate_provable_gain(validation, margins, measure)
     fee, luck = _choose_fee(parts, options), None
     if options.prize is not None and options.has_module:
@@ -246,7 +253,7 @@ def build_draft(parts: Parts, options: Options) -> Draft:
         _estimate_rewards(validation, prize, {} if options.is_plain_gain else margins),
         provable,
         prize,
-        {**parts.notes, **_describe_leaderboard(parts, options), **rules},
+        {**parts.notes, **correction, **_describe_leaderboard(parts, options), **rules},
         [*parts.findings, *findings],
         options.token,
         labels,
@@ -256,7 +263,8 @@ def build_draft(parts: Parts, options: Options) -> Draft:
 
 def review_draft(draft: Draft, options: Options) -> Draft:
     """Raise Refusal if any finding stops creation. Otherwise return the draft without the accepted warnings."""
-    return replace(draft, findings=review_findings(draft.findings, options))
+    secrets = check_public_files(draft.artefacts, draft.test_set)
+    return replace(draft, findings=review_findings([*draft.findings, *secrets], options))
 
 
 def write_draft(folder: Path, draft: Draft, options: Options) -> None:
@@ -290,6 +298,26 @@ def _estimate_baseline(validation: Validation, measure: Measure) -> Micro:
     return round_score(mean_score(run), step)
 
 
+def _settle_estimate(
+    spec: ProjectSpec, parts: Parts, test_set: bytes, options: Options
+) -> tuple[Micro, dict[str, str]]:
+    """Return the baseline's estimate, or its rounded score on the test set with a note if that is very different.
+
+    A few extreme rows, or a change over time, can put the validation score far off, and the prize is scaled by it.
+    """
+    measure, estimate = spec.measure, _estimate_baseline(parts.validation, spec.measure)
+    is_hidden = parts.validation.is_on_test_set or measure.entry.is_validated_on_test_set
+    if is_hidden or metrics.get_metric(measure.metric).is_language_model:
+        return estimate, {}
+    options.progress("scoring the baseline on the hidden rows")
+    model, tensors = read_model(spec.architecture, parts.baseline, parts.base)
+    scores = score_blocks(model, build_graph(model, tensors), spec.load_evaluator(test_set, BLOCKS)).scores
+    if tuple(scores) == OUT_OF_RANGE or not differs_from_estimate(measure, mean_score(scores), estimate):
+        return estimate, {}
+    rounded = round_hidden_score(measure, mean_score(scores), digits=2)
+    return rounded, {"score to beat": f"about {measure.format_score(rounded)} on the hidden rows, unlike in validation"}
+
+
 def _estimate_provable_gain(validation: Validation, margins: Mapping[str, Micro], measure: Measure) -> Micro:
     """Return the margin of the baseline's best rival. If it comes from hidden rows, only its first digit is kept."""
     if validation.is_on_test_set:
@@ -316,8 +344,8 @@ def _describe_leaderboard(parts: Parts, options: Options) -> dict[str, str]:
     if not options.has_leaderboard or metrics.get_metric(parts.evaluator["metric"]).is_language_model:
         return {}
     if metrics.get_metric(parts.evaluator["metric"]).is_own_loss:
-        return {"leaderboard": "none before the deadline, because your loss needs the labels"}
-    return {"leaderboard": "none before the deadline, because too few rows can be set aside for it"}
+        return {"leaderboard": "none, because your loss needs the labels"}
+    return {"leaderboard": "none, because too few rows can be set aside for it"}
 
 
 def set_gain_rule(evaluator: Mapping[str, Any], hidden_rows: int, options: Options) -> dict[str, Any]:

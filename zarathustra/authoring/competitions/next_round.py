@@ -165,7 +165,9 @@ def _build_next_round_from_rows(last: FinishedRound, fitted: Supervised, data: P
     extended = build_problem(architecture, fitted, training, last.evaluator, [])
     check_test_set(extended, hidden, notes, min_rows=options.min_hidden_rows)
     inherited = _inherit_from_last_round(last, validate_references(problem, options.progress), options)
-    inherited["evaluator"] = leave_out_absent_classes(last.evaluator, hidden, fitted.target.classes, notes)
+    inherited["evaluator"], absent = leave_out_absent_classes(
+        last.evaluator, hidden, fitted.target.classes, notes, is_open=last.artefacts.spec.has_open_architecture
+    )
     attachments: dict[str, bytes] = {}
     if isinstance(fitted, Media) and fitted.rows:
         fitted, attachments = _extend_originals(last, fitted, released, take_rows(columns, split.public))
@@ -176,7 +178,7 @@ def _build_next_round_from_rows(last: FinishedRound, fitted: Supervised, data: P
         training=training.to_file(),
         test_set=hidden.to_file(),
         notes=describe_rows(training, hidden, options) | notes,
-        findings=findings,
+        findings=[*findings, *absent],
         leaderboard=encode_leaderboard(problem, take_rows(columns, split.leaderboard), target),
         attachments=attachments,
         split_lines=sides.renumber(marks.lines) if is_new_split else None,

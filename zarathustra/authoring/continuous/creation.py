@@ -2,7 +2,7 @@
 
 import ast
 import json
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from contextlib import nullcontext
 from dataclasses import replace
 from pathlib import Path
@@ -27,8 +27,9 @@ from zarathustra.authoring.continuous.summary import check_baseline, describe_sc
 from zarathustra.authoring.continuous.terms import Offer, fetch_offer, write_terms
 from zarathustra.authoring.continuous.trial import check_agreement, compare_means, score_as_operator
 from zarathustra.core.errors import Invalid
-from zarathustra.core.findings import Accepted, Finding, Level, Rule, collect_findings, decide, has_error
+from zarathustra.core.findings import Accepted, Finding, Level, Rule, collect_findings, decide, has_error, stop_at_error
 from zarathustra.core.reasons import Reason
+from zarathustra.drafting.findings import DEFERRED
 from zarathustra.drafting.options import LICENCE
 from zarathustra.files.adapters import describe_first_adapter
 from zarathustra.formats import metadata
@@ -58,6 +59,7 @@ from zarathustra.sdk.projects.folder import (
 from zarathustra.sdk.projects.packed_code import check_licences, describe_packages, find_packages
 from zarathustra.sdk.projects.saved_findings import remember_accepted, save_findings
 from zarathustra.sdk.publishing.folders import ANY_LIMITS
+from zarathustra.sdk.publishing.public_secrets import check_public_files
 from zarathustra.sdk.training.module_folder import encode_sample
 
 NO_NETWORK: Final = Finding(
@@ -84,7 +86,8 @@ async def create_project(
     if options.packages is None and (imports := list_packable_imports(file)):
         options = replace(options, packages=())
         notes["packages"] = f"turned on, because your evaluator imports {', '.join(imports)}"
-    with nullcontext() if options.packages is None else importing_beside(file.path), collect_findings() as findings:
+    imports_beside = nullcontext() if options.packages is None else importing_beside(file.path)
+    with imports_beside, collect_findings(options.accepted) as findings:
         findings.extend(options.findings)
         draft = await _create(folder, module, example, file, options, network, connect, findings)
     return replace(draft, notes={**draft.notes, **notes})
@@ -101,7 +104,7 @@ async def _create(
     findings: list[Finding],
 ) -> ContinuousDraft:
     source = _read_source(module, options, findings)
-    findings += check_sources(file, source)
+    findings += [*check_sources(file, source), *check_for_secret(DATA, file.data)]
     if has_error(options.findings):  # the test cannot be tried, whereas a secret waits for the trial's findings
         decide(findings, options.accepted)
     inherited = await inherit_baseline(module, example, file, options, network, connect)
@@ -119,7 +122,8 @@ async def _create(
         file = options.fit_evaluator(file, converted)
 
     options.progress("scoring it in torch")
-    prepared = prepare_evaluator(file, signature, spec.fixed_architecture, options, findings)
+    prepare: Callable[..., PreparedEvaluator] = options.prepare_evaluator or prepare_evaluator
+    prepared = prepare(file, signature, spec.fixed_architecture, options, findings)
     if inherited.collapsed_leads is not None:
         findings += check_collapse_is_seen(inherited.collapsed_leads, prepared.size)
     stop_at_error(findings, options.accepted)
@@ -134,7 +138,7 @@ async def _create(
 
     options.progress("scoring it as operators will")
     artefacts = Artefacts.from_spec(spec, converted.weights, data=prepared.data, base=converted.base)
-    findings += options.check_artefacts(artefacts)
+    findings += [*options.check_artefacts(artefacts), *check_public_files(artefacts)]
     stop_at_error(findings, options.accepted)
     scores, round_seconds, is_sandboxed = await score_as_operator(artefacts, prepared.trial)
     findings += [*check_agreement(prepared.trial, spec.measure, scores), *([] if is_sandboxed else [NOT_SANDBOXED])]
@@ -155,7 +159,7 @@ async def _create(
         **inherited.files,
         TERMS: write_terms(offer, spec.measure, scores, rounds=size.effort.rounds, work=work),
     }
-    decide(findings, options.accepted)
+    decide(findings, options.accepted, deferred=DEFERRED)
     save_files(folder, files)
 
     terms = load_terms(folder, ANY_LIMITS, offer.market.token)
@@ -171,7 +175,7 @@ async def _create(
     options.progress("searching for rare failures")
     cliffs = check_cliffs(artefacts, terms, baseline)
     _remember(folder, findings, cliffs, options.accepted)
-    shown = decide([*findings, *cliffs, *([] if network else [NO_NETWORK])], options.accepted)
+    shown = decide([*findings, *cliffs, *([] if network else [NO_NETWORK])], options.accepted, deferred=DEFERRED)
     return ContinuousDraft(*compare_means(prepared.trial, spec.measure, scores), notes, list(map(str, shown)), shown)
 
 
@@ -179,12 +183,6 @@ def check_sources(evaluator: OwnFile, model_source: bytes = b"") -> list[Finding
     """Report the secrets in the source code that a project would publish."""
     sources = {PYTHON_EVALUATOR: evaluator.source.encode(), metadata.MODEL_SOURCE: model_source}
     return [finding for name, code in sources.items() for finding in check_for_secret(name, code, Rule.SECRET_IN_CODE)]
-
-
-def stop_at_error(findings: Sequence[Finding], accepted: Accepted) -> None:
-    """Refuse before the next expensive step. An objection waits, so that one refusal lists all of them."""
-    if has_error(findings):
-        decide(findings, accepted)
 
 
 def _read_source(module: torch.nn.Module, options: ContinuousOptions, findings: list[Finding]) -> bytes:
@@ -246,4 +244,4 @@ def _describe_spare_cost(offer: Offer, architecture: Architecture, size: Size, r
 def _estimate_work(architecture: Architecture, size: Size, round_seconds: float) -> int:
     """Return the cost of scoring one model: its price, or the measured time with the owner's code if that is more."""
     seconds = size.effort.rounds * (round_seconds + size.spare_calls * CALL_SECONDS)
-    return max(compute_work(architecture, size.effort), round(seconds * WORK_PER_SECOND))
+    return max(size.token_work or compute_work(architecture, size.effort), round(seconds * WORK_PER_SECOND))

@@ -38,6 +38,7 @@ class ContinuousOptions:
     longest_round_seconds: float = 0.0  # if a better model can make a round last longer than the baseline's
     source: str | None = None
     fit_evaluator: Callable[[Any, Any], Any] | None = None  # sizes an `OwnFile` for the `ConvertedModule`
+    prepare_evaluator: Callable[..., Any] | None = None  # a generated test's own trial, instead of the usual one
     check_artefacts: Callable[[Any], Sequence[Finding]] = lambda _: ()  # a generated test's check of its `Artefacts`
     torch_rounds: int = MIN_ROUNDS  # of the trial, which are compared with the operators' first ones
     copy_check_rows: int | None = None  # of each call, on which the module is compared with its copy

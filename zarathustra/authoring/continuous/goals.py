@@ -13,7 +13,7 @@ import numpy as np
 
 from zarathustra.authoring.continuous.direction import infer_direction
 from zarathustra.core.errors import Invalid
-from zarathustra.core.findings import Finding, Rule
+from zarathustra.core.findings import Finding, Refusal, Rule
 from zarathustra.core.reasons import Reason
 from zarathustra.formats.score_scale import MAX_REPEATS, ScoreScale
 from zarathustra.scoring.owner_code.arrays import Array
@@ -64,8 +64,8 @@ def choose_scale(baseline: Baseline, objective: Objective, batch_rounds: int) ->
     if not isfinite(goal):
         raise Invalid(Reason.BAD_TERMS, f"the goal must be a finite number, not {goal}")
     if baseline.extremes == (best, best):
-        raise Invalid(
-            Reason.BAD_TERMS,
+        raise Refusal.of(
+            Rule.UNSUITABLE_GOAL,
             f"your module has already reached the goal of {goal:g}: its {objective.name} is a perfect {best:g} on "
             "every sample of the trial, so no model could earn the reward. Make the test harder",
         )
@@ -145,19 +145,19 @@ def _require_improvement(baseline: Baseline, objective: Objective, goal: float, 
     )
     if not objective.has_fixed_direction:
         why += f". If {opposite} is better, correct `best` (--best) or `higher_is_better` (--{opposite}-is-better)"
-    raise Invalid(Reason.BAD_TERMS, why)
+    raise Refusal.of(Rule.UNSUITABLE_GOAL, why)
 
 
 def _require_room(baseline: Baseline, name: str, goal: float, best: float, sign: int) -> None:
     if sign * goal < sign * best:
-        raise Invalid(
-            Reason.BAD_TERMS,
+        raise Refusal.of(
+            Rule.UNSUITABLE_GOAL,
             f"the goal of {goal:g} is beyond the best possible {name}, {best:g}. It must lie between that and your "
             f"module's {baseline.mean:g}: check `goal` (--goal), `best` (--best), and their unit",
         )
     if abs(baseline.mean - goal) < MIN_IMPROVEMENT * abs(baseline.mean - best):
-        raise Invalid(
-            Reason.BAD_TERMS,
+        raise Refusal.of(
+            Rule.UNSUITABLE_GOAL,
             f"the goal of {goal:g} is within {MIN_IMPROVEMENT:.1%} of your module's {name} of {baseline.mean:g}, "
             f"measured from the best value, {best:g}. Choose a harder goal, or a `best` that models can really reach",
         )

@@ -28,6 +28,7 @@ class Size:
     spare_calls: int  # in each round, beyond the baseline's
     findings: Sequence[Finding]
     repetition: Repetition = field(default_factory=Repetition)
+    token_work: int = 0  # the price of a test that calls a decoder, which does not follow from `effort`
 
     def without_spare_calls(self) -> "Size":
         return replace(self, effort=replace(self.effort, times=self.effort.times - self.spare_calls), spare_calls=0)

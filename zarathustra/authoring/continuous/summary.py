@@ -9,8 +9,8 @@ from zarathustra.authoring.continuous.evaluator import PreparedEvaluator
 from zarathustra.authoring.continuous.terms import Offer
 from zarathustra.authoring.continuous.trial import TorchTrial, compare_means
 from zarathustra.core.findings import Finding, Level, Rule
-from zarathustra.core.rewards import compute_allowance
 from zarathustra.core.types import Micro
+from zarathustra.formats.cap_texts import summarize_cap
 from zarathustra.formats.gain_texts import describe_next_step
 from zarathustra.formats.measures import Measure
 from zarathustra.formats.spec import ProjectSpec
@@ -63,7 +63,7 @@ def describe_terms(terms: Terms, spec: ProjectSpec, baseline: Micro, offer: Offe
     return {
         "reward": f"{reward} for the whole way to the goal; {first_step}",
         "beyond it": f"up to {reward} for a win past the goal, and {show(terms.pool)} in all",
-        "cap": f"progress is paid only once, plus {show(compute_allowance(terms))} for noise",
+        "cap": summarize_cap(terms, terms.currency),
         **entry,
         "deposit": f"{show(terms.pool)} for rewards, {show(terms.budget)} for fees; the rest is refunded",
         "open for": offer.duration,

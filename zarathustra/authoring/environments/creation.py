@@ -25,9 +25,9 @@ from zarathustra.authoring.environments.independence import FIXED_EPISODES
 from zarathustra.authoring.environments.own_score import describe_score
 from zarathustra.converters.modules import ConvertedModule
 from zarathustra.converters.modules.policies import Policy
-from zarathustra.converters.modules.vec_envs import check_wrappers, validate_statistics, validate_wrappers
+from zarathustra.converters.modules.vec_envs import check_statistics, check_wrappers, validate_wrappers
 from zarathustra.core.errors import Invalid
-from zarathustra.core.findings import Finding, Refusal, Rule, has_error
+from zarathustra.core.findings import Refusal, Rule, has_error, stop_at_error
 from zarathustra.core.reasons import Reason
 from zarathustra.files.sb3 import is_sb3_model
 from zarathustra.formats.architecture import parse_architecture
@@ -62,13 +62,14 @@ async def create_from_model(
         module = Policy(model)
         validate_wrappers(model)
         if options.after is None:  # a successor gets the champion's statistics
-            validate_statistics(model)
+            options = replace(options, findings=check_statistics(model))
+            stop_at_error(options.findings, options.accepted)
         options = replace(options, source=describe_model(model, options.call))
     before = {name: tensor.clone() for name, tensor in module.state_dict().items()} if module is not model else {}
     try:
         if isinstance(test, Path):
             if module is not model:  # only the owner knows whether its evaluator repeats what a wrapper does
-                options = replace(options, findings=Finding.each(Rule.IGNORED_WRAPPER, check_wrappers(model)))
+                options = replace(options, findings=[*options.findings, *check_wrappers(model)])
             draft = await create_project(folder, module, example, test, options, network, connect)
         else:
             with _showing_warnings_once():
@@ -131,7 +132,7 @@ async def _create_for_environment(
 
     options = replace(
         options,
-        findings=[*findings, *test.findings],
+        findings=[*options.findings, *findings, *test.findings],
         adapter=test.agent.adapter,
         fit_evaluator=fit_evaluator,
         metric=options.metric or (METRIC if options.after is None else None),

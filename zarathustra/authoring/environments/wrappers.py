@@ -4,9 +4,7 @@ from collections.abc import Collection
 from typing import Any
 
 from zarathustra.converters.modules.vec_envs import USE_VEC_NORMALIZE
-from zarathustra.core.errors import Invalid
-from zarathustra.core.findings import Finding, Rule
-from zarathustra.core.reasons import Reason
+from zarathustra.core.findings import Finding, Refusal, Rule
 
 
 def list_wrappers(env: Any) -> list[Any]:
@@ -55,4 +53,4 @@ def require_no_library_wrapper(env: Any, stand_ins: Collection[str]) -> None:
     for kind in wrappers:
         if kind.__module__.startswith(("stable_baselines3.", "sb3_contrib.")):
             why = f"`env` has the wrapper {kind.__name__} of Stable-Baselines3, which operators cannot import"
-            raise Invalid(Reason.BAD_ARGUMENT, f"{why}. Leave it out, or use one of gymnasium.wrappers")
+            raise Refusal.of(Rule.UNSUPPORTED_WRAPPER, f"{why}. Leave it out, or use one of gymnasium.wrappers")

@@ -8,7 +8,7 @@ import numpy as np
 
 from zarathustra.authoring.module_competitions.pipeline import Pipeline
 from zarathustra.core.errors import Invalid
-from zarathustra.core.findings import Finding, Rule
+from zarathustra.core.findings import Finding, Refusal, Rule
 from zarathustra.core.reasons import Reason
 from zarathustra.datasets.arrays import Arrays, count_rows
 from zarathustra.drafting.labels import RARE_ROWS, abbreviate_classes, describe_absent_classes, list_rare_classes
@@ -198,7 +198,7 @@ def _check_rare_labels(goal: Goal, rows: Mapping[str, int], *, may_refuse: bool)
     )
     heaviest_row = 1 / (len(rows) * min(rows.values()))
     if may_refuse and heaviest_row > MAX_ROW_WEIGHT:
-        raise Invalid(Reason.BAD_DATA, finding).with_own_remedy()
+        raise Refusal.of(Rule.DOMINANT_ROW, finding)
     return [Finding(Rule.RARE_LABELS, f"{finding}.")]
 
 

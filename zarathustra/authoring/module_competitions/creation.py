@@ -52,11 +52,12 @@ from zarathustra.converters.modules import ConvertedModule
 from zarathustra.converters.modules.state import require_initialized, require_unscripted
 from zarathustra.converters.modules.storage import require_size
 from zarathustra.core.errors import Invalid
-from zarathustra.core.findings import Finding, Rule
+from zarathustra.core.findings import Finding, Rule, collect_findings
 from zarathustra.core.limits import MAX_DATA_BYTES
 from zarathustra.core.reasons import Reason
 from zarathustra.datasets.arrays import ArraySet, select_rows
 from zarathustra.datasets.data_file import DataFile
+from zarathustra.drafting.findings import list_waived
 from zarathustra.drafting.options import Options
 from zarathustra.drafting.parts import Parts
 from zarathustra.files.arrays import EVALUATOR_9_DATA, decode_arrays, encode_arrays
@@ -138,11 +139,13 @@ async def build_module_parts(
     own = job.module_options
     metadata, unpublished = write_metadata(folder, job.pipeline, own, options, validation_rows=rows.validation_rows)
     attachments, about_source = build_attachments(own)
-    converted, about_module = _check_and_convert(job, rows)
-    if rows.unread is not None:
-        rows, hosted = await write_hosted_rows(folder, job, rows, rows.unread)
-        metadata = declare_hosted_rows(metadata, hosted, str(own.hosted_at)) if hosted else metadata
-    parts = score_baseline(job, rows, converted, metadata)
+    with collect_findings(list_waived(options)) as so_far:
+        so_far += [*changed, *rows.findings, *rows.chosen.findings, *mistakes]
+        converted, about_module = _check_and_convert(job, rows)
+        if rows.unread is not None:
+            rows, hosted = await write_hosted_rows(folder, job, rows, rows.unread)
+            metadata = declare_hosted_rows(metadata, hosted, str(own.hosted_at)) if hosted else metadata
+        parts = score_baseline(job, rows, converted, metadata)
 
     changed += [] if history is None else _compare_with_predecessor(job, parts, history)
     findings = [*changed, *rows.findings, *rows.chosen.findings, *mistakes, *about_module, *parts.findings]

@@ -13,7 +13,6 @@ from zarathustra.core.reasons import Reason
 from zarathustra.drafting.options import Options
 from zarathustra.files.adapters import describe_first_adapter
 from zarathustra.formats import metadata
-from zarathustra.formats.source_checks import validate_no_secret
 from zarathustra.formats.strict_json import encode_document
 
 MAX_OWN_BYTES: Final = metadata.MAX_BYTES * 3 // 4  # publishing adds keys, and indents the lists
@@ -63,6 +62,5 @@ def build_attachments(own: ModuleOptions) -> tuple[dict[str, bytes], list[str]]:
     if len(source) > metadata.LINKED_FILES[metadata.MODEL_SOURCE]:
         source = b""
         warnings.append("The module's source is left out, because it is longer than 64 KiB.")
-    validate_no_secret(metadata.MODEL_SOURCE, source)
     files = {metadata.MODEL_SOURCE: source, metadata.ADAPTER_CONFIG: describe_first_adapter(own.module)}
     return {name: content for name, content in files.items() if content}, warnings

@@ -32,8 +32,8 @@ from zarathustra.scoring.rows import RowScorer
 MAX_LEADERBOARD_LEAK, MAX_TRAINING_LEAK = 0.05, 0.1
 MIN_CHANGES: Final = 20  # of a label in a random order; with fewer, chance alone can halve them
 AS_GIVEN: Final = (
-    "keep their order, which matters: a leaderboard takes the first ones. Pass windows with the oldest first, name the "
-    "`group` of rows that belong together, or shuffle independent rows with `ordered=False`"
+    "keep their order, and a leaderboard takes the first ones. Pass windows with the oldest first, name the `group` of "
+    "related rows, or shuffle independent ones with `ordered=False`"
 )
 INDEPENDENT: Final = (
     "taken as independent, and shuffled{}. If they overlap or follow each other in time, pass `ordered=True`. If some "

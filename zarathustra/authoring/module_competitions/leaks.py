@@ -17,6 +17,7 @@ from zarathustra.converters.modules import ConvertedModule
 from zarathustra.converters.modules.causality import USUAL_LEAKS, CausalityProof
 from zarathustra.converters.modules.state import copy_for_evaluation, list_trainable, perturb
 from zarathustra.core.errors import Invalid
+from zarathustra.core.findings import Refusal, Rule
 from zarathustra.core.reasons import Reason
 from zarathustra.datasets.arrays import Arrays, select_rows
 from zarathustra.formats.metrics.positions import NO_LABEL, Positions
@@ -47,7 +48,7 @@ def check_leaks(
         if shift is not None:
             _probe_causality(pipeline, module, sample, name, target, shift)
         elif is_copy and sample[target][0].size == 1:
-            raise Invalid(Reason.BAD_DATA, f"the input {name!r} is a copy of the target {target!r}: `drop` it")
+            raise Refusal.of(Rule.COPIED_TARGET, f"the input {name!r} is a copy of the target {target!r}: `drop` it")
         elif is_copy:
             warnings.append(
                 f"The input {name} equals the target. Unless the module has a bottleneck, weights can copy it."
@@ -70,12 +71,12 @@ def require_causality(
             latest = layout.arrange(proof.find_latest_tokens().reshape(1, -1))[0].max(axis=1)
         elif (latest := proof.find_latest_tokens_by_label(target, pipeline.targets)) is None:
             why = f"{target} is part of {name}, and creation cannot tell which prediction `loss` compares with a label"
-            raise Invalid(Reason.BAD_GRAPH, f"{why}: compute a loss for each position, and then combine those")
+            raise Refusal.of(Rule.NON_CAUSAL_MODEL, f"{why}: compute a loss for each position, and then combine those")
         labels = training[target]
         is_counted = ((labels >= 0) & (labels != ignored)).any(axis=0)
         if (leaks := np.flatnonzero(is_counted & (latest >= np.arange(len(latest)) + shift))).size:
-            raise Invalid(
-                Reason.BAD_GRAPH,
+            raise Refusal.of(
+                Rule.NON_CAUSAL_MODEL,
                 f"with other weights, the prediction of {target}[{leaks[0]}] could see that token in {name}, or later "
                 f"ones, so an entry could copy it. The module must be causal for all weights, and `loss` must compare "
                 f"each position with the next token. {USUAL_LEAKS}",
@@ -155,8 +156,8 @@ def _probe_causality(pipeline: Pipeline, module: nn.Module, sample: Arrays, name
             is_scored = _mark_earlier_outputs(outputs, batch[name], position + shift)
         after = _flatten(pipeline.predict(module, replace_tokens(name, slice(position + shift, None))))
         if not torch.allclose(after[is_scored], before[is_scored], rtol=TOLERANCE, atol=TOLERANCE):
-            raise Invalid(
-                Reason.BAD_GRAPH,
+            raise Refusal.of(
+                Rule.NON_CAUSAL_MODEL,
                 f"the prediction of {target}[{position}] can see that token in {name}, or later ones, so weights could "
                 "copy it. The module must be causal, and each position must be compared with the next token, as in "
                 "`logits[:, :-1]` and `labels[:, 1:]`. Do that in `loss`, or for a `metric`, in `call` and your rows",

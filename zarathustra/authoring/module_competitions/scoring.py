@@ -21,7 +21,7 @@ from zarathustra.converters.modules import ConvertedModule
 from zarathustra.converters.modules.state import copy_for_evaluation
 from zarathustra.converters.modules.verification import DIFFERS
 from zarathustra.core.errors import Invalid
-from zarathustra.core.findings import Finding, Rule
+from zarathustra.core.findings import Finding, Refusal, Rule
 from zarathustra.core.promotion import mean_score
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Micro
@@ -165,7 +165,7 @@ def check_loss(pipeline: Pipeline, hidden: Arrays, *, is_higher_better: bool) ->
     lead_over_other_rows, *leads_over_constants = _measure_leads(pipeline, hidden, is_higher_better=is_higher_better)
     if lead_over_other_rows < -2 * CLEAR_LEAD:
         why = "`loss` rates your module's predictions worse than its predictions for other rows"
-        raise Invalid(Reason.BAD_SETTING, f"{why}: check `higher_is_better`, which is {is_higher_better}")
+        raise Refusal.of(Rule.REVERSED_LOSS, f"{why}: check `higher_is_better`, which is {is_higher_better}")
     for value, lead in zip(EXTREME_OUTPUTS, leads_over_constants, strict=True):
         if lead < -CLEAR_LEAD:
             message = f"A model that always returns {value:g} beats your module, and could win."
@@ -290,5 +290,5 @@ def score_as_operators(spec: ProjectSpec, files: ConvertedModule, test_set: byte
     tolerance = max(MAX_DISAGREEMENT * stdev(scores) / sqrt(BLOCKS), abs(expected) / 10_000, 1)
     if abs(mean_score(scores) - expected) > tolerance:
         found, wanted = map(spec.measure.format_score, (mean_score(scores), expected))
-        raise Invalid(Reason.BAD_SHAPE, DIFFERS.format(f", with {found} instead of {wanted}"))
+        raise Refusal.of(Rule.INEXACT_CONVERSION, DIFFERS.format(f", with {found} instead of {wanted}"))
     return scores

@@ -13,7 +13,7 @@ from zarathustra.cli.json_fields import add_amounts, describe_metric, to_proven_
 from zarathustra.cli.output import echo_warning
 from zarathustra.cli.running import read
 from zarathustra.cli.trust import trust_owner_option
-from zarathustra.core.findings import Refusal, decide_and_warn
+from zarathustra.core.findings import Finding, Refusal, decide_and_warn
 from zarathustra.core.formatting.amounts import ETH, Token
 from zarathustra.core.outcomes import SCORED, Outcome
 from zarathustra.core.types import ProjectId, Wei
@@ -74,11 +74,13 @@ def dry_run(
         "is_promoted": trial.is_promoted,
         "miss": trial.miss,
         **vars(trial),
+        "warnings": trial.warnings,
+        "findings": [finding.to_document() for finding in trial.findings],
         "examples": [example._asdict() for example in trial.examples],
         **steps.document,
     }
     scores = {"champion_score": trial.champion_score, "challenger_score": trial.challenger_score}
-    if trial.scored_on in (ScoredOn.TRAINING_ROWS, ScoredOn.TEST_SET):
+    if trial.scored_on in (ScoredOn.TRAINING_ROWS, ScoredOn.VALIDATION_CHATS, ScoredOn.TEST_SET):
         terms = read(network, lambda reader: fetch_prize_terms(reader, ProjectId(project_id)))
         document |= add_values(scores, terms.measure)
         rows = describe_trial(trial, terms.token, shows_training_scores=model.check is None)
@@ -110,7 +112,7 @@ def describe_trial(trial: Trial, token: Token = ETH, *, shows_training_scores: b
     verdict = "it would be the new champion" if trial.is_promoted else "it would not be promoted"
     rows = {"outcome now": f"{trial.outcome.name}: {verdict}"}
     if trial.outcome not in SCORED:
-        rows |= {"warning": " ".join(trial.warnings)} if trial.warnings else {}
+        rows |= {"warning": " ".join(map(Finding.describe, trial.findings))} if trial.findings else {}
         return {**rows, "reason": f"{trial.reason.code}: {trial.reason.long}"} if trial.reason else rows
     is_public, measure = trial.scored_on is ScoredOn.PUBLIC_ROWS, trial.measure or UNKNOWN_MEASURE
     return {
@@ -123,7 +125,7 @@ def describe_trial(trial: Trial, token: Token = ETH, *, shows_training_scores: b
         "chance": f"about {trial.promotion_chance:.0%} to be promoted, based on {trial.drawings * trial.rounds} rounds",
         **_describe_reward(trial, token),
         **label_samples(trial.examples),
-        **({"warning": " ".join(trial.warnings)} if trial.warnings else {}),
+        **({"warning": " ".join(map(Finding.describe, trial.findings))} if trial.findings else {}),
     }
 
 
@@ -149,12 +151,17 @@ def _describe_training_rows(trial: Trial, measure: Measure, *, shows_scores: boo
     if not measure.entry.is_runnable:
         return {"predictions": "valid: operators can score them", "verdict": "unknown until the labels are released"}
     scores = {"baseline": trial.champion_score, "your model": trial.challenger_score} if shows_scores else {}
+    advice = (
+        "A model that memorizes these rows scores well here and loses on the test set, so judge by your own validation "
+        "split"
+    )
+    if trial.scored_on is ScoredOn.VALIDATION_CHATS:
+        advice = "These chats are not in train.jsonl, so their loss estimates the test's, unless you trained on them"
     return {
         "model": "valid: operators can score it",
-        "scored on": "training rows, because the test set is still hidden",
+        "scored on": f"{trial.scored_on.value}, because the test set is still hidden",
         **{name: measure.format_score(score) for name, score in scores.items()},
-        "verdict": "unknown until the release. A model that memorizes these rows scores well here and loses on the "
-        "test set, so judge by your own validation split",
+        "verdict": f"unknown until the release. {advice}",
     }
 
 

@@ -95,7 +95,8 @@ def quote(network: Network, account: Account | None, project_id: int, as_json: b
     if measure.goal is not None:
         won = describe_next_step(measure, project.champion_score, params, token, Ledger.of(project))
     cap = describe_cap(params, token)
-    warnings = read(network, lambda reader: fetch_contributor_warnings(reader, ProjectId(project_id)))
+    findings = read(network, lambda reader: fetch_contributor_warnings(reader, ProjectId(project_id)))
+    warnings = [finding.describe() for finding in findings]
     is_full = read(network, lambda reader: is_queue_full(reader, ProjectId(project_id)))
     kept = "the owner pays the fee" if params.owner_pays_misses else f"you pay {token.format(params.fee)}"
     is_sealed = read(network, lambda reader: reader.market.fetch_is_sealed(ProjectId(project_id)))

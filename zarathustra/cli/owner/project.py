@@ -29,6 +29,7 @@ from zarathustra.cli.running import read
 from zarathustra.cli.watching import follow
 from zarathustra.core.competition import Claim, Competition, Phase
 from zarathustra.core.competition.rulesets import get_ruleset
+from zarathustra.core.findings import Finding
 from zarathustra.core.formatting.dates import format_blocks, format_date
 from zarathustra.core.offers import describe_wins_left, select_newest_successor
 from zarathustra.core.outcomes import SCORED
@@ -119,7 +120,8 @@ def show(network: Network, project_id: int, as_json: bool) -> None:
         if listing.competition and listing.competition.phase is Phase.REGISTRATION:
             warnings += map(str, await fetch_weak_rules(reader, project))
         if not listing.competition and measure is not UNKNOWN_MEASURE:
-            warnings += await fetch_owner_warnings(reader, project) + await fetch_contributor_warnings(reader, project)
+            findings = await fetch_owner_warnings(reader, project) + await fetch_contributor_warnings(reader, project)
+            warnings += map(Finding.describe, findings)
         return listing, measure, claims, await describe_luck(reader, project, measure), warnings
 
     found, measure, claims, luck, warnings = read(network, fetch_project_details)
@@ -275,8 +277,8 @@ def watch(network: Network, project_id: int, until_open: bool, timeout: float | 
 
     found, competition, availability = read(network, follow_project)
     if availability is not None:
-        for warning in read(network, partial(fetch_owner_warnings, project_id=ProjectId(project_id))):
-            echo_warning(warning)
+        for finding in read(network, partial(fetch_owner_warnings, project_id=ProjectId(project_id))):
+            echo_warning(finding.describe())
     if competition.phase is Phase.WON:
         ending = read(network, lambda reader: _describe_win(reader, ProjectId(project_id), competition))
         click.echo(wrap(ending, indent=0), err=as_json)

@@ -12,12 +12,13 @@ import torch
 from torch import Tensor, nn
 
 from zarathustra.converters.modules.vec_envs import (
+    check_statistics,
     check_wrappers,
     find_vec_normalize,
     list_statistics,
-    validate_statistics,
 )
 from zarathustra.core.errors import Invalid
+from zarathustra.core.findings import Finding, stop_at_error
 from zarathustra.core.reasons import Reason
 from zarathustra.files.sb3 import NORMALIZER
 
@@ -137,11 +138,11 @@ class Policy(nn.Module):
         model.ep_info_buffer = None  # the returns of the old weights
 
 
-def read_trained_policy(model: Any) -> tuple[Policy, list[str]]:
-    """Return the policy of a model whose weights will be scored, and warnings. Raises Invalid if they would mislead."""
-    policy, warnings = Policy(model), check_wrappers(model)
-    validate_statistics(model)
-    return policy, warnings
+def read_trained_policy(model: Any) -> tuple[Policy, list[Finding]]:
+    """Return the policy of a model whose weights will be scored, and findings. Raises Refusal if one is an error."""
+    policy, findings = Policy(model), [*check_wrappers(model), *check_statistics(model)]
+    stop_at_error(findings)
+    return policy, findings
 
 
 def can_sample(policy: Any) -> bool:

@@ -12,6 +12,7 @@ from typing import Any, Final
 import numpy as np
 
 from zarathustra.core.errors import Invalid
+from zarathustra.core.findings import Finding, Refusal, Rule
 from zarathustra.core.reasons import Reason
 
 # Like VecNormalize, these either leave observations and actions as they are, or `Policy` repeats what they do.
@@ -37,25 +38,26 @@ def validate_wrappers(model: Any) -> None:
     """Raise Invalid for a wrapper without which the model's weights cannot be used."""
     if is_wrapped_in(model, "NormalizeObservation"):
         why = "the model's environment has a NormalizeObservation wrapper, whose statistics would be lost"
-        raise Invalid(Reason.BAD_ARGUMENT, f"{why}. {USE_VEC_NORMALIZE}")
+        raise Refusal.of(Rule.UNSUPPORTED_WRAPPER, f"{why}. {USE_VEC_NORMALIZE}")
     for wrapper in list_unknown_wrappers(model):
         if wrapper.observation_space != wrapper.venv.observation_space:
-            raise Invalid(
-                Reason.BAD_ARGUMENT,
+            raise Refusal.of(
+                Rule.UNSUPPORTED_WRAPPER,
                 f"the model sees its environment through {type(wrapper).__name__}, which operators do not run. Use a "
                 "Gymnasium wrapper, such as FrameStackObservation, in the project's own environment, and train the "
                 "model on that",
             )
 
 
-def check_wrappers(model: Any) -> list[str]:
+def check_wrappers(model: Any) -> list[Finding]:
     """Validate the wrappers, and warn of one that changes observations or actions, as an augmentation may."""
     validate_wrappers(model)
-    return [
+    messages = [
         f"{name} changes the model's {subject}, and operators do not run it, so they get another score."
         for name, subject in find_changes(model)
         if subject != "rewards"  # a contributor may shape them
     ]
+    return Finding.each(Rule.IGNORED_WRAPPER, messages)
 
 
 def find_changes(model: Any) -> Iterator[tuple[str, str]]:
@@ -102,27 +104,27 @@ def is_reloaded(model: Any) -> bool:
     return model.get_env() is None or model._last_obs is None
 
 
-def validate_statistics(model: Any) -> None:
-    """Raise Invalid if a trained model shows that it has lost the statistics of its VecNormalize.
+def check_statistics(model: Any) -> list[Finding]:
+    """Return a finding if a trained model shows that it has lost the statistics of its VecNormalize.
 
     A saved off-policy model does not show whether it had any. Only its return can tell.
     """
     # `learn` sets this if it has a VecNormalize, and always in an off-policy algorithm. It survives `save` and `load`.
     if model._last_original_obs is None:
-        return
+        return []
     if vec_normalize := find_vec_normalize(model):
         seen = _count_observations(vec_normalize)
         if seen < 1 or (is_reloaded(model) and seen < min(FEW_OBSERVATIONS, model.num_timesteps / 2)):
-            why = f"the model is trained, but its VecNormalize is new, and has seen {seen:,.0f} observations"
-            raise Invalid(Reason.BAD_ARGUMENT, f"{why}. {RESTORE}")
-        return
+            why = f"The model is trained, but its VecNormalize is new, and has seen {seen:,.0f} observations"
+            return [Finding(Rule.NEW_STATISTICS, f"{why}.", f"{RESTORE}.")]
+        return []
     is_on_policy = not hasattr(model, "replay_buffer")
     if is_on_policy and may_lack_statistics(model):
-        raise Invalid(
-            Reason.BAD_ARGUMENT,
-            f"the model was trained with VecNormalize, but now has none. {RESTORE}. If it normalized only rewards, "
-            "wrap the environment in `VecNormalize(venv, norm_obs=False)`",
+        remedy = (
+            f"{RESTORE}. If it normalized only rewards, wrap the environment in `VecNormalize(venv, norm_obs=False)`."
         )
+        return [Finding(Rule.LOST_STATISTICS, "The model was trained with VecNormalize, but now has none.", remedy)]
+    return []
 
 
 def may_lack_statistics(model: Any) -> bool:

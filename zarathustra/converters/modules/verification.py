@@ -14,6 +14,7 @@ from zarathustra.converters.modules.state import copy_for_evaluation, get_float_
 from zarathustra.converters.modules.trainability import find_unused_weights, format_names
 from zarathustra.converters.torch_utils import copy_module
 from zarathustra.core.errors import Invalid
+from zarathustra.core.findings import Refusal, Rule
 from zarathustra.core.reasons import Reason
 from zarathustra.files.weights import encode_weights
 from zarathustra.formats.architecture import Architecture
@@ -183,9 +184,11 @@ def _compute_reference(module: nn.Module, batch: Sequence[Tensor]) -> tuple[Arra
 
 def _require_close(found: Array, expected: Array, limits: Array, why: str) -> None:
     if found.shape != expected.shape:
-        raise Invalid(Reason.BAD_SHAPE, why)
+        raise Refusal.of(Rule.INEXACT_CONVERSION, why)
     if (is_wrong := _find_errors(found, expected, limits)).any():
-        raise Invalid(Reason.BAD_SHAPE, why, found=f"{found[is_wrong][0]:.6g}", expected=f"{expected[is_wrong][0]:.6g}")
+        raise Refusal.of(
+            Rule.INEXACT_CONVERSION, why, found=f"{found[is_wrong][0]:.6g}", expected=f"{expected[is_wrong][0]:.6g}"
+        )
 
 
 def _find_errors(found: Array, expected: Array, limits: Array) -> Array:

@@ -7,7 +7,7 @@ from typing import Final
 import numpy as np
 
 from zarathustra.core.errors import Invalid
-from zarathustra.core.findings import Finding, Rule
+from zarathustra.core.findings import Finding, Refusal, Rule
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Micro
 from zarathustra.formats.metrics import get_metric
@@ -45,7 +45,6 @@ def score_outputs(
     scale: float = 1.0,
     weights: Array | None = None,
     positive_class: int | None = None,
-    labels: Sequence[int] | None = None,
 ) -> PseudoValues:
     """Score a model's outputs as jackknife pseudo-values, with regression errors in units of `scale`.
 
@@ -61,7 +60,6 @@ def score_outputs(
             weights=None if weights is None else weights.astype(np.float64),
             positive_class=1 if positive_class is None else positive_class,
             target_count=columns.shape[1],
-            labels=None if labels is None else tuple(labels),
         )
     except Invalid as error:
         why = (
@@ -74,8 +72,8 @@ def score_outputs(
 def require_useful_own_model(validation: Validation) -> None:
     """Raise Invalid(BAD_DATA) unless the owner's own baseline scores better than a constant."""
     if sum(validation.runs[OWN]) <= sum(validation.runs[CONSTANT]):
-        raise Invalid(
-            Reason.BAD_DATA,
+        raise Refusal.of(
+            Rule.CONSTANT_BEATS_BASELINE,
             "your model is no better than a constant on the public rows, so anybody could take the prize. Are its "
             "classes swapped? They are numbered in sorted order. Does it predict a transformed target, such as a "
             "logarithm? It must predict in the target's own unit",

@@ -12,7 +12,7 @@ from typing import Any, Final
 import numpy as np
 
 from zarathustra.core.errors import Invalid
-from zarathustra.core.findings import Finding, Rule
+from zarathustra.core.findings import Finding, Refusal, Rule
 from zarathustra.core.reasons import Reason
 from zarathustra.datasets.features import Rows, format_count, take_rows
 from zarathustra.datasets.splits import (
@@ -149,7 +149,7 @@ def _build_parts(data: Path, options: Options, split: TableSplit | None, train: 
         else:
             name, weakness = trained.name, trained.weakness
             baseline[numbers] = trained.to_entry(template)[layout.solution.positions[layout.scored]]
-    validation = _validate(template, {CONSTANT: constant, name: baseline}, test_set, evaluator.get("labels"))
+    validation = _validate(template, {CONSTANT: constant, name: baseline}, test_set)
     options.progress(f"packing {format_count(len(files), 'file')}")
     secrets = (
         [options.solution.read_bytes()] if isinstance(options.solution, Path) and options.solution.is_file() else []
@@ -247,7 +247,8 @@ def _lay_out(files: Mapping[str, Path], options: Options, split: TableSplit | No
     findings += [*Finding.each(Rule.LEAKED_TARGET, leaks), *_check_precision(setup, solution, scored)]
     findings += Finding.each(Rule.METRIC_MEANING, warn_about_tag_metric(setup, metric))
     test_set, notes = _encode_rows(setup, labels, extras, hidden, listed), dict(solution.notes)
-    evaluator = leave_out_absent_classes(evaluator, test_set, list_predictable_classes(setup.target, training), notes)
+    classes = list_predictable_classes(setup.target, training)
+    evaluator, absent = leave_out_absent_classes(evaluator, test_set, classes, notes, is_open=True)
     return _Layout(
         solution=solution,
         setup=allow_other_class(setup, chosen),
@@ -262,7 +263,7 @@ def _lay_out(files: Mapping[str, Path], options: Options, split: TableSplit | No
             "sample": f"in the order of {test.name}" if test else "sorted by id, because no table has all test ids",
             **notes,
         },
-        findings=[*(split.findings if split else ()), *findings],
+        findings=[*(split.findings if split else ()), *findings, *absent],
         has_public_key=has_public_key,
     )
 
@@ -410,13 +411,9 @@ def _read_baseline(source: Path | Any, template: Template, solution: Solution, s
         raise
 
 
-def _score(
-    template: Template, predictions: Array, rows: Encoded, where: str, labels: Sequence[int] | None = None
-) -> PseudoValues:
+def _score(template: Template, predictions: Array, rows: Encoded, where: str) -> PseudoValues:
     outputs = compute_outputs(template.setup, template.metric, predictions[rows.inputs[:, 0]])
-    return score_outputs(
-        template.metric.name, outputs, rows.targets, where, scale=template.scale, weights=rows.weights, labels=labels
-    )
+    return score_outputs(template.metric.name, outputs, rows.targets, where, scale=template.scale, weights=rows.weights)
 
 
 def _is_scorable(template: Template, predictions: Array, rows: Encoded) -> bool:
@@ -426,18 +423,16 @@ def _is_scorable(template: Template, predictions: Array, rows: Encoded) -> bool:
         return False
 
 
-def _validate(
-    template: Template, candidates: dict[str, Array], test_set: Encoded, labels: Sequence[int] | None
-) -> Validation:
+def _validate(template: Template, candidates: dict[str, Array], test_set: Encoded) -> Validation:
     """Score the candidates, of which the last is the baseline. Raises Invalid if the owner's own cannot be used."""
-    runs = {name: _score(template, one, test_set, "hidden rows", labels) for name, one in candidates.items()}
+    runs = {name: _score(template, one, test_set, "hidden rows") for name, one in candidates.items()}
     losses = {name: template.metric.best_score - np.mean(run) for name, run in runs.items()}
     if OWN in losses and losses[OWN] <= MIN_LOSS * losses[CONSTANT]:
         why = "your predictions are almost perfect, and the baseline is published: pass predictions, and not the labels"
-        raise Invalid(Reason.BAD_DATA, why)
+        raise Refusal.of(Rule.COPIED_TARGET, why)
     if OWN in losses and losses[OWN] >= losses[CONSTANT]:
         advice = f"The file needs {describe_columns(template.setup, template.metric)}"
-        raise Invalid(Reason.BAD_DATA, f"your predictions are no better than a constant. {advice}")
+        raise Refusal.of(Rule.CONSTANT_BEATS_BASELINE, f"your predictions are no better than a constant. {advice}")
     return Validation(len(test_set.targets), runs, list(runs)[-1])
 
 

@@ -3,6 +3,7 @@
 from math import inf
 from typing import Final
 
+from zarathustra.core.findings import Finding, Rule
 from zarathustra.core.promotion import ModelRun
 from zarathustra.core.types import MAX_SCORE_MICRO
 from zarathustra.formats.measures import Measure, format_number
@@ -16,7 +17,7 @@ from zarathustra.sdk.evaluation.inspection import inspect_round
 ROUNDING: Final = 1e-4  # of the mean loss; a formula such as 1 − cos can fall this far below 0 by rounding alone
 
 
-async def describe_clipping(score: Score, job: ScoringJob, run: ModelRun, spec: ProjectSpec) -> tuple[str, ...]:
+async def check_clipping(score: Score, job: ScoringJob, run: ModelRun, spec: ProjectSpec) -> list[Finding]:
     """Return a warning for each end at which a contributor's losses are clipped. `run` is the result of `job`."""
     warnings = []
     if (lowest := await find_negative_loss(score, job, run, spec)) is not None:
@@ -31,7 +32,7 @@ async def describe_clipping(score: Score, job: ScoringJob, run: ModelRun, spec: 
             f"In {saturated} of {len(run.scores)} rounds, your model's score is clipped to the range of on-chain "
             f"scores, so its true {spec.measure.name} differs from the one shown."
         )
-    return tuple(warnings)
+    return Finding.each(Rule.CLIPPED_LOSSES, warnings)
 
 
 async def find_negative_loss(score: Score, job: ScoringJob, run: ModelRun, spec: ProjectSpec) -> float | None:

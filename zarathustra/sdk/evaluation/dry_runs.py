@@ -4,7 +4,7 @@ import asyncio
 import secrets
 import time
 from collections.abc import Awaitable, Callable, Sequence
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, replace
 from decimal import Decimal
 from enum import StrEnum
 from importlib.util import find_spec
@@ -12,6 +12,7 @@ from typing import Final
 
 from zarathustra.core.bond_risk import LOSES_BOND
 from zarathustra.core.errors import Invalid, Retry
+from zarathustra.core.findings import Finding, Rule, summarize
 from zarathustra.core.formatting.amounts import Token
 from zarathustra.core.formatting.rows import format_rows
 from zarathustra.core.offers import Offer
@@ -41,12 +42,12 @@ from zarathustra.scoring.evaluation import Score, build_jobs, evaluate, tie_fail
 from zarathustra.scoring.jobs import ScoringJob
 from zarathustra.scoring.scorer import Scorer
 from zarathustra.sdk.bases import prepare_pinned_base
-from zarathustra.sdk.evaluation.clipping import describe_clipping
+from zarathustra.sdk.evaluation.clipping import check_clipping
 from zarathustra.sdk.evaluation.holdout import validate_test_set
 from zarathustra.sdk.evaluation.preflight import score_in_process
 from zarathustra.sdk.evaluation.text_samples import TextSample, label_samples, sample_completions
 from zarathustra.sdk.evaluation.unsandboxed import NEEDS_TRUST, NOT_SANDBOXED, has_sandbox, score_unsandboxed
-from zarathustra.sdk.evaluation.win_probability import Pool, Rule, simulate_verdicts
+from zarathustra.sdk.evaluation.win_probability import Pool, WinRule, simulate_verdicts
 from zarathustra.sdk.network.client import Reader
 from zarathustra.sdk.projects.champion_records import fetch_champion_record
 from zarathustra.sdk.projects.definition import Artefacts
@@ -68,10 +69,11 @@ DRAWING_SECONDS: Final = 15.0  # after which no further seed is tried
 NOTABLE_CAP_LOSS: Final = 0.02
 OUTLIER: Final = 2_000_000  # scores are logarithmic, so this is about seven times the champion's worst loss
 CLEAR_MAJORITY: Final = 0.75  # of the rounds; an equally good model leads in about half
-OTHER_FROZEN_WEIGHTS: Final = (
+OTHER_FROZEN_WEIGHTS: Final = Finding(
+    Rule.OTHER_FROZEN_WEIGHTS,
     "If this is an adapter's folder that does well in torch, it was probably trained on other frozen weights than the "
     "project's, such as a pooler that `from_pretrained` initializes at random. Call `zarathustra.load_champion` on "
-    "your model before you train it."
+    "your model before you train it.",
 )
 
 Evaluate = Callable[[EvaluateRequest], Awaitable[EvaluateResult]]
@@ -85,6 +87,7 @@ class ScoredOn(StrEnum):
     GENERATED = "generated samples"
     PUBLIC_ROWS = "public rows"
     TRAINING_ROWS = "training rows"  # of a competition whose test set is still hidden
+    VALIDATION_CHATS = "validation chats"  # instead, in a competition on chats; they are not among its training chats
     TEST_SET = "test set"  # of a competition, after its release
 
 
@@ -108,7 +111,7 @@ class Trial:
         usage: The model's size and computing cost, compared with the project's limits if its architecture is open.
         late_place: After the release, the `place` that the model would have had among a competition's `entrants`.
         best_reward: What a perfect model would earn now in a continuous project.
-        warnings: Sentences on a wasted bond or fee, clipped losses, the cap, noise, no sandbox, or missing funds.
+        findings: A wasted bond or fee, clipped losses, the cap, noise, no sandbox, or missing funds.
         next_step: In a project with a goal, a sentence on what the next halving or step from the champion earns.
         cap_loss: The expected share of the reward, from 0 to 1, that the cap takes because its progress is paid for.
         examples: In a text project, a few new prompts with the owner's answers and your model's completions.
@@ -132,15 +135,14 @@ class Trial:
     usage: Usage | None = None  # in an open-architecture project
     late_place: LatePlace | None = None
     best_reward: Wei | None = None
-    warnings: tuple[str, ...] = ()
+    findings: tuple[Finding, ...] = ()
     next_step: str = ""
     cap_loss: float = 0.0
     examples: tuple[TextSample, ...] = ()
     reward_text: str = ""
-    is_worse_adapter: bool = field(default=False, repr=False)  # so that `submit` can repeat its likely cause
 
     def __repr__(self) -> str:
-        warning = {"warning": " ".join(self.warnings)} if self.warnings else {}
+        warning = summarize(self.findings)
         if self.outcome in FAILURES.values():
             return format_rows(
                 {"outcome": self.outcome.name, "reason": self.reason.long if self.reason else "-"} | warning
@@ -160,6 +162,11 @@ class Trial:
         if self.reward_text:
             rows["reward"] = f"{self.reward_text} with these scores"
         return format_rows(rows | label_samples(self.examples) | warning)
+
+    @property
+    def warnings(self) -> tuple[str, ...]:
+        """The findings as sentences."""
+        return tuple(map(str, self.findings))
 
     @property
     def miss(self) -> str:
@@ -233,25 +240,25 @@ async def _try_against_champion(
             return await score(job)
 
         result, pairs = await repeat_evaluation(record_job, request, engine, project)
-        warnings = await describe_clipping(score, jobs[-1], pairs[-1][1], artefacts.spec) if pairs else ()
+        findings = await check_clipping(score, jobs[-1], pairs[-1][1], artefacts.spec) if pairs else []
     if not is_sandboxed:
-        warnings = (*warnings, str(NOT_SANDBOXED))
+        findings.append(NOT_SANDBOXED)
     level = find_level(request.evaluator) if pairs else None
     trial = build_trial(
         compute_scores(result), result.reason, project, pairs, level=level, is_worst_half=has_goal(request.evaluator)
     )
-    warnings = (*warnings, *check_cap_loss(trial))
+    findings += check_cap_loss(trial)
     if pairs and has_goal(request.evaluator):
         champions, sample = _join_rounds(pairs)
         noise = check_test_noise(project.params, compute_standard_error(sample, trial.rounds))
-        warnings = (*warnings, *(check_rare_failures(champions, sample) or noise))
+        findings += check_rare_failures(champions, sample) or noise
     if pairs and has_text_tasks(request.evaluator):
         examples = await asyncio.to_thread(
             sample_completions, artefacts, request.challenger, is_trusted=not is_sandboxed
         )
         trial = replace(trial, examples=examples)
     scored_on = ScoredOn.PUBLIC_ROWS if has_public_rows(request.data) else ScoredOn.GENERATED
-    return replace(trial, scored_on=scored_on, warnings=warnings)
+    return replace(trial, scored_on=scored_on, findings=tuple(findings))
 
 
 def predict_reward(project: Project, trial: Trial) -> Wei | None:
@@ -267,14 +274,13 @@ async def _describe_loss(reader: Reader, project_id: ProjectId, project: Project
 
 
 def _warn_of_loss(trial: Trial, loss: str, base: bytes) -> Trial:
-    warnings = [f"Submitting this model would {loss}."]
+    findings = [Finding(Rule.FAILS_DRY_RUN, f"Submitting this model would {loss}.")]
     if trial.outcome is Outcome.WORSE and base and read_metadata(base).keys() & {ADAPTER_CONFIG, ADAPTERS_NOTE}:
-        warnings.append(OTHER_FROZEN_WEIGHTS)
-        trial = replace(trial, is_worse_adapter=True)
-    return replace(trial, warnings=(*trial.warnings, *warnings))
+        findings.append(OTHER_FROZEN_WEIGHTS)
+    return replace(trial, findings=(*trial.findings, *findings))
 
 
-def check_rare_failures(champion: Sequence[Micro], challenger: Sequence[Micro]) -> list[str]:
+def check_rare_failures(champion: Sequence[Micro], challenger: Sequence[Micro]) -> list[Finding]:
     """Return a warning if a model leads in most rounds, but is far worse in a few."""
     rounds, leads = len(champion), sum(own > other for own, other in zip(challenger, champion, strict=True))
     if leads < CLEAR_MAJORITY * rounds:
@@ -283,30 +289,33 @@ def check_rare_failures(champion: Sequence[Micro], challenger: Sequence[Micro]) 
     has_outlier = min(challenger) < min(champion) - OUTLIER
     if not (is_behind or has_outlier):
         return []
-    return [
+    message = (
         f"Your model beats the champion in {leads} of {rounds} rounds, but fails badly on rare inputs. Its verdict and "
         "its reward depend on whether the test includes one, so these estimates are uncertain."
-    ]
+    )
+    return [Finding(Rule.RARE_FAILURE, message)]
 
 
-def check_cap_loss(trial: Trial) -> list[str]:
+def check_cap_loss(trial: Trial) -> list[Finding]:
     """Return a warning if the project's cap reduces the model's expected reward."""
     if trial.cap_loss < NOTABLE_CAP_LOSS:
         return []
-    return [
+    message = (
         f"The cap takes about {trial.cap_loss:.0%} of this model's reward, because the project has already paid for "
         f"that progress since its baseline. This estimate is from {trial.drawings * trial.rounds} rounds, and can be "
         "far off if the model has rare failures."
-    ]
+    )
+    return [Finding(Rule.REDUCED_REWARD, message)]
 
 
 def _add_rewards(trial: Trial, earned: Wei, token: Token, offer: Offer) -> Trial:
     can_pay = not replace(offer, best_reward=None).obstacle
     reward = earned if can_pay else Wei(0)
     best = max(reward, offer.reward)  # on this seed, the champion may have scored worse than on chain
-    warnings = trial.warnings if best else (*trial.warnings, f"Nothing can be won now: {offer.obstacle}.")
+    unfunded = [] if best else [Finding(Rule.NOTHING_TO_WIN, f"Nothing can be won now: {offer.obstacle}.")]
+    findings = (*trial.findings, *unfunded)
     text = token.format(reward)
-    return replace(trial, reward=reward, reward_text=text, best_reward=best, token=token.address, warnings=warnings)
+    return replace(trial, reward=reward, reward_text=text, best_reward=best, token=token.address, findings=findings)
 
 
 async def _try_in_competition(
@@ -327,7 +336,8 @@ async def _try_in_competition(
         validate_test_set(artefacts, request.data)
     result = await evaluate(score_in_process, request, "")
     scores, guaranteed = compute_scores(result), competition.details.guaranteed
-    return build_competition_trial(scores, result.reason, project, is_released=is_released, guaranteed=guaranteed)
+    trial = build_competition_trial(scores, result.reason, project, is_released=is_released, guaranteed=guaranteed)
+    return trial if is_released else replace(trial, scored_on=ScoredOn(artefacts.spec.public_rows_name))
 
 
 def build_competition_trial(
@@ -457,7 +467,7 @@ def require_torch(architecture: bytes | None = None) -> None:
 def count_earlier_tasks(project: Project) -> int:
     """Return how many evaluations a project will have run before that of a model submitted now.
 
-    The significance level for that model can depend on this count, which `Rule` calls `k`.
+    The significance level for that model can depend on this count, which `WinRule` calls `k`.
     """
     return project.evaluated + project.submission_count - project.head
 
@@ -473,7 +483,7 @@ def build_trial(
 ) -> Trial:
     """Build a dry run's result: the outcome that the scores would get, and the estimated chance of promotion."""
     params = project.params
-    rule = Rule(params.rounds, params.min_gain, params.alpha_ppm, count_earlier_tasks(project), level, is_worst_half)
+    rule = WinRule(params.rounds, params.min_gain, params.alpha_ppm, count_earlier_tasks(project), level, is_worst_half)
     is_capped = is_paid_for(params, compute_unpaid(params, Ledger.of(project), scores.challenger_score))
     chance, cap_loss = _forecast(pairs, rule, project) if pairs else (0.0, 0.0)
     return Trial(
@@ -491,7 +501,7 @@ def build_trial(
     )
 
 
-def _forecast(pairs: Pairs, rule: Rule, project: Project) -> tuple[float, float]:
+def _forecast(pairs: Pairs, rule: WinRule, project: Project) -> tuple[float, float]:
     """Estimate the chance of a win over all seeds, and the share of the expected reward that the cap takes."""
     terms, ledger = project.params, Ledger.of(project)
     champions, challengers = zip(*pairs, strict=True)

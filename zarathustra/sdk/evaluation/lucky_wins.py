@@ -41,7 +41,7 @@ class Luck(NamedTuple):
 def check_noise(baseline: Sequence[Micro], terms: Terms) -> list[Finding]:
     """Run `check_luck` on the scores of the baseline's rounds, and warn if they make rewards erratic."""
     erratic = check_test_noise(terms, compute_standard_error(baseline, terms.rounds))
-    return [*check_luck(baseline, terms), *Finding.each(Rule.NOISY_TEST, erratic)]
+    return [*check_luck(baseline, terms), *erratic]
 
 
 def check_luck(baseline: Sequence[Micro], terms: Terms) -> list[Finding]:

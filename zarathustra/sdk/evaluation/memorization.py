@@ -13,8 +13,7 @@ from typing import Final
 import numpy as np
 from numpy.typing import NDArray
 
-from zarathustra.core.errors import Invalid
-from zarathustra.core.reasons import Reason
+from zarathustra.core.findings import Refusal, Rule
 from zarathustra.core.sub_seeds import sub_seed
 from zarathustra.core.types import Micro, Seed
 from zarathustra.formats.architecture import Architecture
@@ -68,8 +67,8 @@ def measure_memorization(artefacts: Artefacts, *, rounds: int) -> Recall | None:
 def validate_memorization(recall: Recall) -> None:
     """Raise Invalid(BAD_EVALUATOR) if memorizing the rows gains more than MAX_GAIN."""
     if recall.gain > MAX_GAIN:
-        raise Invalid(
-            Reason.BAD_EVALUATOR,
+        raise Refusal.of(
+            Rule.MEMORIZABLE_ROWS,
             "models can memorize the public rows: hide a test set in a competition, with `holdout` (--holdout), or "
             "add augmentation",
             known_rows=recall.seen_score,

@@ -9,9 +9,8 @@ from tempfile import TemporaryDirectory
 from typing import Final
 
 from zarathustra.core.errors import Invalid, Retry
-from zarathustra.core.findings import Finding, Rule
+from zarathustra.core.findings import Finding, Refusal, Rule
 from zarathustra.core.promotion import ModelRun
-from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Micro
 from zarathustra.sandbox.process import PACKAGE_ROOT
 from zarathustra.scoring.jobs import ScoringJob
@@ -37,7 +36,7 @@ async def check_other_python(job: ScoringJob, first: ModelRun, tolerance: Micro)
         return ()
     except Invalid as error:
         why = f"the evaluator fails on {command}, which operators may use: {error.message}"
-        raise Invalid(Reason.BAD_EVALUATOR, why, **error.details, seed=job.seed.hex()) from error
+        raise Refusal.of(Rule.UNPORTABLE_TEST, why, **error.details, seed=job.seed.hex()) from error
     differing = sum(abs(ours - theirs) > tolerance for ours, theirs in zip(first.scores, other.scores, strict=True))
     if not differing:
         return ()

@@ -16,7 +16,7 @@ from zarathustra.formats.measures import Measure, describe_evaluator
 from zarathustra.formats.python_evaluator import is_python  # noqa: TID251
 from zarathustra.formats.score_scale import find_score_scale
 from zarathustra.formats.work import MAX_ROUNDS
-from zarathustra.sdk.evaluation.win_probability import Pool, Rule, is_promoted_at_least
+from zarathustra.sdk.evaluation.win_probability import Pool, WinRule, is_promoted_at_least
 
 ONE: Final = Micro(1_000_000)
 NANO: Final = 10**9
@@ -49,7 +49,7 @@ class Advice:
 
 
 def advise(
-    evaluator: bytes, drawn: Pool, champion: Pool, neighbour: ModelRun | None, rule: Rule, *, engine: str = CPU
+    evaluator: bytes, drawn: Pool, champion: Pool, neighbour: ModelRun | None, rule: WinRule, *, engine: str = CPU
 ) -> Advice:
     """Estimate the smallest score improvement that a project's evaluations detect, and suggest better settings.
 
@@ -85,8 +85,8 @@ def advise(
 
 
 def _build_detector(
-    evaluator: bytes, champion: Pool, neighbour: ModelRun | None, rule: Rule, best: Micro
-) -> Callable[[Micro, Rule], bool]:
+    evaluator: bytes, champion: Pool, neighbour: ModelRun | None, rule: WinRule, best: Micro
+) -> Callable[[Micro, WinRule], bool]:
     """Return a function that tells whether a simulated challenger with some gain usually wins under some rule."""
     other = champion if neighbour is None else Pool.of([neighbour])
     goal_measure = describe_evaluator(evaluator) if rule.is_worst_half else None
@@ -103,7 +103,7 @@ def _build_detector(
         is_possible = champion.losses is None or score < best
         return other.lift(score, best) if is_possible else None
 
-    def detects_gain(gain: Micro, tried_rule: Rule) -> bool:
+    def detects_gain(gain: Micro, tried_rule: WinRule) -> bool:
         challenger = simulate(gain)
         return challenger is not None and is_promoted_at_least(USUAL, champion, challenger, tried_rule)
 
@@ -132,12 +132,12 @@ def simulate_challenger(measure: Measure, champion: Pool, other: Pool, gain: Mic
     return replace(other, scores=np.array([measure.to_score(value) for value in distances + measure.offset], np.int64))
 
 
-def _fit_min_gain(detects_gain: Callable[[Micro, Rule], bool], rule: Rule, found: Micro) -> Micro:
+def _fit_min_gain(detects_gain: Callable[[Micro, WinRule], bool], rule: WinRule, found: Micro) -> Micro:
     half = Micro(max(rule.min_gain, found // 2))
     return half if detects_gain(Micro(2 * half), replace(rule, min_gain=half)) else found
 
 
-def _find_rounds(detects_gain: Callable[[Micro, Rule], bool], rule: Rule, samples: int) -> int | None:
+def _find_rounds(detects_gain: Callable[[Micro, WinRule], bool], rule: WinRule, samples: int) -> int | None:
     """Return how many evaluation rounds usually detect a gain of twice the minimum improvement, or None.
 
     More samples per round have the same effect as more rounds.

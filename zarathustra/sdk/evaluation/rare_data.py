@@ -15,7 +15,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from zarathustra.core.errors import Invalid
-from zarathustra.core.reasons import Reason
+from zarathustra.core.findings import Refusal, Rule
 from zarathustra.core.types import Seed
 from zarathustra.formats.evaluators.evaluator import Evaluator, Samples
 from zarathustra.formats.open_architecture import AnyArchitecture
@@ -57,7 +57,9 @@ def validate_sampled_data(architecture: AnyArchitecture, evaluator: Evaluator, r
             except Invalid as error:
                 _validate_targets(architecture, evaluator, samples)  # names the sample, if one is the cause
                 why = f"some tasks have no score: {error.message}"
-                raise Invalid(Reason.BAD_EVALUATOR, why, **error.details, seed=seed.hex(), round=number) from error
+                raise Refusal.of(
+                    Rule.UNSCORABLE_SAMPLES, why, **error.details, seed=seed.hex(), round=number
+                ) from error
 
 
 def _iter_integer_samples(architecture: AnyArchitecture, evaluator: Evaluator, name: str) -> Iterator[Samples]:
@@ -88,8 +90,8 @@ def _validate_targets(architecture: AnyArchitecture, evaluator: Evaluator, sampl
         if not is_right.all():
             row = int(is_right.argmin())
             sample = {name: columns[name][row, :SHOWN].tolist() for name in sorted(goal.target.names)}
-            raise Invalid(
-                Reason.BAD_EVALUATOR,
+            raise Refusal.of(
+                Rule.UNSCORABLE_SAMPLES,
                 "some samples have no score: their target is not a finite number or a valid class",
                 target=targets[row, :SHOWN].tolist(),
                 **sample,

@@ -7,7 +7,7 @@ from typing import Final
 import numpy as np
 
 from zarathustra.core.errors import Invalid
-from zarathustra.core.findings import Finding, Rule
+from zarathustra.core.findings import Finding, Rule, stop_at_error
 from zarathustra.core.promotion import ModelRun, compute_gain
 from zarathustra.core.reasons import Reason
 from zarathustra.core.statistics.worst_half import compute_proven_gain
@@ -64,21 +64,22 @@ async def validate_soundness(
 ) -> tuple[Finding, ...]:
     """Check a project by its baseline's `runs`, which include that of `job`, and return any findings.
 
-    Raises Invalid(BAD_EVALUATOR) if the test data ignore the seed, a loss is negative, or the score ignores the model.
-    So it does if the metadata do not say whether a Python evaluator gets probabilities or logits from any model.
-    Raises Invalid(BAD_TERMS) if not even a perfect model would win.
+    Raises Refusal if there is an error among them, because the later measurements would then mean nothing. Raises
+    Invalid(BAD_EVALUATOR) if the metadata do not say whether a Python evaluator gets probabilities or logits.
     """
     findings, first, all_runs = [], runs[job.seed], list(runs.values())
     is_gated = terms.gate != ZERO_ADDRESS  # its tasks run on other data
     if spec.has_python_evaluator:
         if spec.has_open_architecture and spec.metadata.has_raw_outputs is None:
             raise Invalid(Reason.BAD_EVALUATOR, UNDECLARED_OUTPUTS)
-        await _require_no_negative_losses(score, job, runs, spec)
+        findings += await _check_negative_losses(score, job, runs, spec)
         findings += await _check_model_matters(score, job, first, spec)
+        stop_at_error(findings)
         findings += await check_durability(score, job, list(runs), spec)
     if not is_gated:
         findings += await _check_seeding(score, job, all_runs, spec)
         findings += _check_terms(all_runs[:MAX_RUNS], spec, terms)
+        stop_at_error(findings)
         if spec.measure.goal is not None:
             sample = [round_score for run in all_runs for round_score in run.scores]
             findings += check_noise(sample, terms)
@@ -96,7 +97,7 @@ async def _check_seeding(score: Score, job: ScoringJob, runs: Sequence[ModelRun]
     is_constant = len({one for run in runs for one in run.scores}) == 1
     if not spec.has_python_evaluator:
         if is_constant and not job.data and _generates_same_samples(spec):
-            raise Invalid(Reason.BAD_EVALUATOR, f"{SAME_DATA}: give the inputs' generators a range")
+            return [Finding(Rule.FIXED_TEST, f"{SAME_DATA}: give the inputs' generators a range")]
         return []
     inputs, losses = set(), set()
     for seed in SEEDS:
@@ -107,7 +108,7 @@ async def _check_seeding(score: Score, job: ScoringJob, runs: Sequence[ModelRun]
         if len(inputs) > 1:
             return []
     if is_constant and (len(losses) == 1 or runs[0].losses is None):  # a mean's last bits depend on the order
-        raise Invalid(Reason.BAD_EVALUATOR, f"{SAME_DATA}: draw them from `rng`, and set no seed of your own")
+        return [Finding(Rule.FIXED_TEST, f"{SAME_DATA}: draw them from `rng`, and set no seed of your own")]
     return [SAME_INPUTS]
 
 
@@ -116,13 +117,13 @@ def _generates_same_samples(spec: ProjectSpec) -> bool:
     return all(np.array_equal(first[name], second[name]) for name in first)
 
 
-async def _require_no_negative_losses(
+async def _check_negative_losses(
     score: Score, job: ScoringJob, runs: Mapping[Seed, ModelRun], spec: ProjectSpec
-) -> None:
-    """Raise Invalid if the baseline has a negative loss, or an untrained model has one in its first round."""
+) -> list[Finding]:
+    """Return an error if the baseline has a negative loss, or an untrained model has one in its first round."""
     positives = {seed: int(np.count_nonzero(run.losses)) for seed, run in runs.items() if run.losses is not None}
     if not positives:
-        return
+        return []
     seed = min(positives, key=positives.__getitem__)
     lowest = await find_negative_loss(score, replace(job, seed=seed), runs[seed], spec) or 0.0
     for probe in build_probes(job.architecture, job.parameters).values():
@@ -133,11 +134,12 @@ async def _require_no_negative_losses(
         if find_score_scale(job.evaluator):
             fix = "Create the project again, with a `best` that no sample can beat"
         why = f"{describe_negative_loss(lowest, spec.measure)}, which can rank a worse model first"
-        raise Invalid(Reason.BAD_EVALUATOR, f"{why}. {fix}")
+        return [Finding(Rule.NEGATIVE_LOSSES, f"{why}.", f"{fix}.")]
+    return []
 
 
 async def _check_model_matters(score: Score, job: ScoringJob, first: ModelRun, spec: ProjectSpec) -> list[Finding]:
-    """Raise Invalid if neither noise as the model's outputs nor other weights change the losses, or warn if the
+    """Return an error if neither noise as the model's outputs nor other weights change the losses, or warn if the
     baseline may just solve nothing.
 
     Other weights alone prove nothing, because all untrained classifiers may predict the same class.
@@ -156,7 +158,9 @@ async def _check_model_matters(score: Score, job: ScoringJob, first: ModelRun, s
             return []
     if may_solve_nothing:
         return [SOLVES_NOTHING]
-    raise Invalid(Reason.BAD_EVALUATOR, f"{SAME_SCORE}: compute the loss from its outputs, and reward partial progress")
+    return [
+        Finding(Rule.IGNORED_MODEL, f"{SAME_SCORE}: compute the loss from its outputs, and reward partial progress")
+    ]
 
 
 async def _decides_by_outputs(score: Score, job: ScoringJob, plain: Inspection) -> bool:
@@ -171,7 +175,7 @@ async def _decides_by_outputs(score: Score, job: ScoringJob, plain: Inspection) 
 
 
 def _check_terms(runs: Sequence[ModelRun], spec: ProjectSpec, terms: Terms) -> list[Finding]:
-    """Raise Invalid(BAD_TERMS) if a perfect model would beat none of the runs. Warn if that is only likely."""
+    """Return an error if a perfect model would beat none of the runs. Warn if that is only likely."""
     if terms.open_blocks <= terms.seed_delay + 1:
         raise Invalid(Reason.BAD_TERMS, "open_blocks: the project would close before its baseline is scored; raise it")
     measure, baseline = spec.measure, spec.measure.average([one for run in runs for one in run.scores])
@@ -195,15 +199,15 @@ def _check_terms(runs: Sequence[ModelRun], spec: ProjectSpec, terms: Terms) -> l
         fix = f"Set min_gain well below {max(bounds) / ONE:f} in terms.toml, or scale the losses up"
     elif baseline >= best:
         fix = "Scores have six decimals, so scale tiny losses up, or choose a harder problem"
-    raise Invalid(
-        Reason.BAD_TERMS,
+    message = (
         f"nobody can win: the baseline has {measure.format_score(baseline)}, and a perfect model could prove a gain of "
-        f"only {measure.format_gain(max(0, *bounds))}, but a win needs {measure.format_gain(terms.min_gain)}. {fix}",
+        f"only {measure.format_gain(max(0, *bounds))}, but a win needs {measure.format_gain(terms.min_gain)}."
     )
+    return [Finding(Rule.NOBODY_CAN_WIN, message, f"{fix}.")]
 
 
 def _check_goal(runs: Sequence[ModelRun], baseline: Micro, measure: Measure, terms: Terms) -> list[Finding]:
-    """Raise Invalid(BAD_TERMS) if nobody can win a project with a goal. Object if its baseline meets the goal."""
+    """Return an error if nobody can win a project with a goal. Object if its baseline meets the goal."""
     start = f"baseline has {measure.format_score(baseline)}"
     # If rounds can beat the best value, a perfect model's rounds are unknown.
     if measure.pays_for_ratios and all(max(run.scores) <= 0 for run in runs):
@@ -212,7 +216,7 @@ def _check_goal(runs: Sequence[ModelRun], baseline: Micro, measure: Measure, ter
             why = "its errors are so rare that many test batches have almost none. Use more samples in each round"
             if -baseline < terms.min_gain:
                 why = "a win needs more than a perfect model gains. Create the project again from these weights"
-            raise Invalid(Reason.BAD_TERMS, f"nobody can win: the {start}, and {why}")
+            return [Finding(Rule.NOBODY_CAN_WIN, f"nobody can win: the {start}, and {why}.")]
     if measure.has_reached_goal(baseline):
         message = f"The {start}, which already meets the goal of {measure.format_goal()}: choose a harder goal."
         return [Finding(Rule.GOAL_ALREADY_MET, message)]

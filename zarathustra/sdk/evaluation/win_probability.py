@@ -22,7 +22,7 @@ Integers = NDArray[np.int64]
 
 
 @dataclass(frozen=True)
-class Rule:
+class WinRule:
     """The statistical test that a submitted model must pass to replace a project's best model.
 
     The significance level is `level` if that is set. Otherwise it is computed from `alpha_ppm`, the project's alpha in
@@ -77,7 +77,7 @@ class SimulatedVerdict(NamedTuple):
     gain: int
 
 
-def estimate_promotion_probability(champion: Pool, challenger: Pool, rule: Rule) -> float:
+def estimate_promotion_probability(champion: Pool, challenger: Pool, rule: WinRule) -> float:
     """Return the fraction of simulated evaluations that promote the challenger.
 
     The two pools must be paired by round.
@@ -85,7 +85,7 @@ def estimate_promotion_probability(champion: Pool, challenger: Pool, rule: Rule)
     return sum(verdict.gain >= rule.min_gain for verdict in simulate_verdicts(champion, challenger, rule)) / TASKS
 
 
-def is_promoted_at_least(share: float, champion: Pool, challenger: Pool, rule: Rule) -> bool:
+def is_promoted_at_least(share: float, champion: Pool, challenger: Pool, rule: WinRule) -> bool:
     """Return whether `estimate_promotion_probability` reaches `share`, and stop simulating once it cannot."""
     possible_wins = TASKS
     for verdict in simulate_verdicts(champion, challenger, rule):
@@ -96,7 +96,7 @@ def is_promoted_at_least(share: float, champion: Pool, challenger: Pool, rule: R
     return True
 
 
-def simulate_verdicts(champion: Pool, challenger: Pool, rule: Rule) -> Iterator[SimulatedVerdict]:
+def simulate_verdicts(champion: Pool, challenger: Pool, rule: WinRule) -> Iterator[SimulatedVerdict]:
     """Yield the results of TASKS simulated evaluations. The two pools must be paired by round."""
     random = np.random.default_rng(0)  # fixed seed, so the estimate is reproducible
     for _ in range(TASKS):

@@ -8,6 +8,7 @@ from zarathustra.chain.events.search import EventSearch
 from zarathustra.chain.market import BASELINE_INDEX
 from zarathustra.core.errors import Retry, ZarathustraError
 from zarathustra.core.events import TaskSubmitted
+from zarathustra.core.findings import Finding, Rule
 from zarathustra.core.offers import build_successor_command
 from zarathustra.core.project import ProjectStatus, RewardRule
 from zarathustra.core.reasons import Reason
@@ -21,13 +22,14 @@ from zarathustra.sdk.projects.lineage import find_newest_successor
 from zarathustra.sdk.projects.listing import METADATA_SECONDS
 from zarathustra.sdk.projects.scoring import fetch_measure
 
-UNKNOWN_NOISE: Final = (
+UNKNOWN_NOISE: Final = Finding(
+    Rule.NOISY_TEST,
     "The test's noise is unknown, because the operators' report on the baseline is unavailable. In a noisy test, the "
-    "cap can reduce the reward for a real gain."
+    "cap can reduce the reward for a real gain.",
 )
 
 
-async def fetch_owner_warnings(reader: Reader, project_id: ProjectId) -> list[str]:
+async def fetch_owner_warnings(reader: Reader, project_id: ProjectId) -> list[Finding]:
     """Warn of an open project that lacks the cap, or whose baseline got an unexpected score."""
     project = await reader.market.fetch_stored_project(project_id)
     if project.status is not ProjectStatus.OPEN or project.reward_rule is RewardRule.FIXED:
@@ -42,7 +44,7 @@ async def fetch_owner_warnings(reader: Reader, project_id: ProjectId) -> list[st
     return check_uncapped(measure, project, successor_command=command)
 
 
-async def fetch_contributor_warnings(reader: Reader, project_id: ProjectId) -> list[str]:
+async def fetch_contributor_warnings(reader: Reader, project_id: ProjectId) -> list[Finding]:
     """Warn if an open project's cap is likely to reduce an honest reward. This runs none of the owner's code."""
     project = await reader.market.fetch_stored_project(project_id)
     if project.status is not ProjectStatus.OPEN or project.reward_rule is not RewardRule.CAPPED:

@@ -20,6 +20,7 @@ from zarathustra.formats.measures import Measure
 from zarathustra.sdk.projects.definition import Terms
 from zarathustra.starter_kit.prize import ANY_GAIN, Prize
 
+MAX_LOSS_RATIO: Final = 1.5  # between a baseline's loss on the test set and its estimate
 MIN_FULL_GAIN: Final = 1_000  # millionths; a nearly perfect baseline must not make rounding errors worth the prize
 MAX_RATE_ERROR: Final = Fraction(1, 10)  # how much earlier the rounded rate may reach the whole prize
 
@@ -87,6 +88,20 @@ def build_prize(terms: Terms | ProjectParams | StoredProject, guaranteed: Wei, t
 def compute_loss(measure: Measure, score: int) -> Micro:
     """Return a score's distance from a perfect score."""
     return Micro((measure.best or 0) - score)
+
+
+def differs_from_estimate(measure: Measure, score: Micro, estimate: int, *, rounding: int | None = None) -> bool:
+    """Return whether a baseline's score on the hidden rows is so far from its estimate that the prize would not fit.
+
+    `rounding` is the most by which an estimate that comes from the hidden rows themselves can be off.
+    """
+    lower, higher = sorted(compute_loss(measure, one) for one in (score, estimate))
+    return higher > (MAX_LOSS_RATIO * lower if rounding is None else lower + rounding) + MIN_FULL_GAIN
+
+
+def round_hidden_score(measure: Measure, score: Micro, *, digits: int) -> Micro:
+    """Round a score's loss to some digits. The exact score of a public model would be a checksum of the labels."""
+    return Micro((measure.best or 0) - int(float(f"{compute_loss(measure, score):.{digits}g}")))
 
 
 def compute_min_bond(prize: Wei, fee: Wei) -> Wei:

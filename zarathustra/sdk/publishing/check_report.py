@@ -12,7 +12,7 @@ from zarathustra.core.formatting.rows import format_rows
 from zarathustra.core.project import RewardRule
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import MAX_SCORE_MICRO, ZERO_ADDRESS, Micro
-from zarathustra.formats.cap_texts import describe_cap
+from zarathustra.formats.cap_texts import summarize_cap
 from zarathustra.formats.gain_texts import describe_deciding_batches, describe_next_step, describe_pay
 from zarathustra.formats.measures import ONE, Ceilings, Measure
 from zarathustra.formats.model_file import read_graph
@@ -32,14 +32,18 @@ from zarathustra.sdk.evaluation.ranking import Reversal
 from zarathustra.sdk.projects.defaults import choose_fee
 from zarathustra.sdk.projects.definition import Terms
 from zarathustra.sdk.projects.fees import check_fees, describe_coverage
-from zarathustra.sdk.projects.prize_and_bond import MIN_FULL_GAIN, build_prize, compute_loss, find_prize
+from zarathustra.sdk.projects.prize_and_bond import (
+    build_prize,
+    compute_loss,
+    differs_from_estimate,
+    find_prize,
+    round_hidden_score,
+)
 from zarathustra.sdk.projects.quotes import compute_reward
 from zarathustra.sdk.publishing.folders import LocalProject
 from zarathustra.sdk.publishing.owner import check_engine_rounding
 
 AMOUNTS: Final = ("pool", "budget", "guaranteed", "bond", "fee")
-# The baseline's loss on the test set may differ from the estimate by this factor before it counts as another model.
-MAX_LOSS_RATIO: Final = 1.5
 NEARLY_ALL: Final = 0.8
 HIGH_SKEW: Final = 1.0  # about three standard errors for 64 normally distributed rounds
 
@@ -133,7 +137,8 @@ def _describe(report: CheckReport) -> dict[str, str]:
         rows |= describe_competition(project, baseline)
     else:
         rows |= _describe_continuous(project, tried)
-        rows["uploads"] = project.spec.metadata.drop_box or "the operators' gateways or upload service"
+        if drop_box := project.spec.metadata.drop_box:
+            rows["uploads"] = drop_box
     if report.findings:
         rows["warning"] = " ".join(map(Finding.describe, report.findings))
     return rows | {
@@ -155,13 +160,13 @@ def _describe_continuous(project: LocalProject, tried: Preflight | CompetitionPr
     baseline = tried.baseline_score if isinstance(tried, Preflight) else None
     rows = {"rewards": describe_rewards(terms, measure, baseline) + _warn_of_split_improvements(project, tried)}
     rows |= _describe_best_reward(project, tried)
-    if cap := describe_cap(terms, terms.currency):
-        rows["cap"] = cap
+    if terms.reward_rule is RewardRule.CAPPED:
+        rows["cap"] = summarize_cap(terms, terms.currency)
     if measure.goal is None:
         return rows | {"level": _describe_level(project)}
     return rows | {
-        "goal": f"{measure.format_goal()}; gains beyond it are paid too, while the pool lasts",
-        "rule": f"a model is paid for its gain on {describe_deciding_batches(terms.rounds)}",
+        "goal": f"{measure.format_goal()}; gains beyond it are paid while the pool lasts",
+        "rule": f"a gain counts on {describe_deciding_batches(terms.rounds)}",
     }
 
 
@@ -229,24 +234,20 @@ def _differs_from_estimate(project: LocalProject, test_score: Micro) -> bool:
     metadata = project.spec.metadata
     if metadata.baseline_score is None:
         return False
-    measured, estimated = (compute_loss(project.measure, score) for score in (test_score, metadata.baseline_score))
-    lower, higher = sorted((measured, estimated))
     # A module's estimate comes from the test set itself, and is only rounded, by less than the margin of a proof.
-    highest_plausible = lower + (metadata.margin or 0) if project.spec.has_own_model else MAX_LOSS_RATIO * lower
-    return higher > highest_plausible + MIN_FULL_GAIN
+    rounding = (metadata.margin or 0) if project.spec.has_own_model else None
+    return differs_from_estimate(project.measure, test_score, metadata.baseline_score, rounding=rounding)
 
 
 def _describe_new_estimate(project: LocalProject, test_score: Micro) -> str:
     """Tell the owner which values to set if the baseline's estimate is wrong."""
-    loss = compute_loss(project.measure, test_score)
-    rounded_loss = int(float(f"{loss:.3g}"))  # the exact score on the hidden rows must not be published
-    rounded_score = (project.measure.best or 0) - rounded_loss
+    rounded_score = round_hidden_score(project.measure, test_score, digits=3)
+    rounded_loss = compute_loss(project.measure, rounded_score)
     has_prize = (project.measure.is_plain_gain or project.spec.has_own_model) and not project.terms.is_class
     in_terms = f", and baseline_loss = {rounded_loss / ONE:.6f} in terms.toml" if has_prize else ""
     return (
         "The baseline scores very differently on the hidden rows than the estimate that entrants see. If you have "
-        f'replaced it, or if later rows differ from earlier ones, set "baselineScore": {rounded_score} in '
-        f"metadata.json{in_terms}."
+        f'replaced it, set "baselineScore": {rounded_score} in metadata.json{in_terms}.'
     )
 
 
@@ -260,7 +261,7 @@ def _describe_artefacts(project: LocalProject) -> dict[str, str]:
         return {"artefacts": "accepted", "entries": f"files of predictions{promise}"}
     work = architecture.compute_sample_work(read_graph(architecture, model))
     return {
-        "artefacts": f"accepted; the baseline has {len(model):,} bytes, and needs {work:,} work per sample",
+        "artefacts": f"accepted; a baseline of {len(model):,} bytes and {work:,} work per sample",
         "models": Ceilings(architecture.max_bytes, architecture.max_work).describe(),
     }
 
@@ -271,13 +272,13 @@ def _describe_fee(project: LocalProject, tried: Preflight | CompetitionPreflight
     if isinstance(tried, Reason):
         return text
     if not project.spec.has_open_architecture:
-        return f"{text}, which takes each operator {2 * tried.seconds:.1f} s on a similar CPU"
+        return f"{text}, or {2 * tried.seconds:.1f} s for each operator"
     usual = choose_fee(
         architecture, samples=project.measure.samples, rounds=terms.rounds, is_competition=bool(project.test_set)
     )
     is_low = terms.token == ZERO_ADDRESS and terms.fee < usual and not project.measure.is_plain_gain
     advice = f". With this max_work, the default is {terms.currency.format(usual)}" if is_low else ""
-    return f"{text}, which takes each operator up to {2 * tried.seconds:.1f} s{advice}"
+    return f"{text}, or up to {2 * tried.seconds:.1f} s for each operator{advice}"
 
 
 def _describe_scoring(
@@ -287,7 +288,7 @@ def _describe_scoring(
         return {"evaluator": f"accepted, not tried: {tried.long}"}
     if isinstance(tried, CompetitionPreflight):
         test, training = map(project.measure.format_score, (tried.test_score, tried.training_score))
-        also = f", and {training} on training rows" if project.measure.entry.is_runnable else ""
+        also = f", and {training} on {project.spec.public_rows_name}" if project.measure.entry.is_runnable else ""
         rows = {"baseline": f"{test} on the hidden test set{also}"}
     else:
         rows = _describe_preflight(tried, project.measure)

@@ -61,11 +61,11 @@ async def run_checks(
     The report lists what could not be checked, such as the contracts' limits if no node responds.
     """
     report_step("asking the network for its limits")
-    with collect_findings() as findings:
+    harmless = PUBLISH_ONLY | list_harmless_rules(project)
+    with collect_findings(accepted | harmless) as findings:
         project, not_checked, block_seconds = await _check_network(project, network, connect, findings)
         forget_measurements(project)
         report = await check_contents(project, block_seconds, seed=seed, trust_owner=trust_owner)
-    harmless = PUBLISH_ONLY | list_harmless_rules(project)
     shown = decide([*findings, *report.findings], accepted | harmless)
     waived = [str(one) for one in shown if one.rule.level is Level.OBJECTION and one.rule not in harmless]
     return replace(report, not_checked=not_checked, findings=shown, overridden=tuple(waived))
@@ -93,7 +93,7 @@ async def check_contents(
     """
     with collect_findings() as findings:
         report_step("searching the public files for secrets")
-        findings.extend([*check_public_files(project), *project.findings])
+        findings.extend([*check_public_files(project.artefacts, project.test_set), *project.findings])
         validate_download_time(len(project.test_set), project.terms, block_seconds)
         found = find_measurements(project)
         if found is None:

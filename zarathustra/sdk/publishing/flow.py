@@ -156,7 +156,7 @@ async def prepare_publication(
     if identical is not None and Rule.SECOND_PROJECT not in accepted:
         return Publication(project, payment, identical)
 
-    with collect_findings() as findings:
+    with collect_findings(accepted | list_harmless_rules(project)) as findings:
         findings.extend(about_twins)
         project, about_network = await validate_hosting(reader, project)
         findings.extend(about_network)

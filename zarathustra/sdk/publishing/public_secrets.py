@@ -1,6 +1,6 @@
 """Searches every file that publishing makes public for a secret, and the test set, which its release makes public."""
 
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator
 from contextlib import suppress
 from pathlib import Path, PurePosixPath
 from tempfile import TemporaryDirectory
@@ -15,36 +15,36 @@ from zarathustra.formats.archives import iter_members
 from zarathustra.formats.preprocessing.attachments import DATA_ARCHIVE
 from zarathustra.formats.source_checks import check_for_secret
 from zarathustra.sdk.projects import folder
-from zarathustra.sdk.projects.packed_code import check_own_files
-from zarathustra.sdk.publishing.folders import LocalProject
+from zarathustra.sdk.projects.definition import Artefacts
+from zarathustra.sdk.projects.packed_code import check_own_files, find_packages
 
 PLAIN_ENDINGS = frozenset({".csv", ".tsv", ".json", ".jsonl"})  # their bytes are their text
 
 
-def check_public_files(project: LocalProject) -> list[Finding]:
+def check_public_files(artefacts: Artefacts, test_set: bytes = b"") -> list[Finding]:
     """Report each public file that has a secret.
 
     That is only an objection for data, such as a corpus of code, whose tokens may be examples or public already.
     """
-    artefacts = project.artefacts
-    written = {folder.METADATA: artefacts.metadata, folder.ARCHITECTURE: artefacts.architecture, **project.sources}
-    if not project.spec.has_python_evaluator:
-        written[folder.EVALUATOR] = artefacts.evaluator
-    findings = check_own_files(project.packages) if project.packages else []
+    evaluator = folder.PYTHON_EVALUATOR if artefacts.spec.has_python_evaluator else folder.EVALUATOR
+    sources = {name: content for name, content in artefacts.attachments.items() if name.endswith(".py")}
+    written = {folder.METADATA: artefacts.metadata, folder.ARCHITECTURE: artefacts.architecture, **sources}
+    written[evaluator] = artefacts.evaluator
+    packages = find_packages(artefacts.evaluator, artefacts.data)
+    findings = check_own_files(packages) if packages else []
     for name, content in written.items():
         findings += check_for_secret(name, content, Rule.SECRET_IN_CODE)
-    for name, content in _iter_data(project):
+    for name, content in _iter_data(artefacts, test_set, sources):
         findings += check_for_secret(name, content)
     return findings
 
 
-def _iter_data(project: LocalProject) -> Iterator[tuple[str, bytes]]:
+def _iter_data(artefacts: Artefacts, test_set: bytes, sources: Collection[str]) -> Iterator[tuple[str, bytes]]:
     """Yield the name and the content of each data file, and the same again for each way in which it can hold text."""
-    artefacts, sources = project.artefacts, project.sources
     yield folder.INITIAL, artefacts.parameters
     yield folder.BASE, artefacts.base
     yield folder.PREPROCESSING, artefacts.preprocessing
-    data_sets = {folder.DATA: artefacts.data, folder.LEADERBOARD: artefacts.leaderboard, "test set": project.test_set}
+    data_sets = {folder.DATA: artefacts.data, folder.LEADERBOARD: artefacts.leaderboard, "test set": test_set}
     for name, content in data_sets.items():
         yield name, content
         yield from ((name, text) for text in _iter_character_codes(content))

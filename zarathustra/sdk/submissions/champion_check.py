@@ -24,7 +24,7 @@ from zarathustra.sdk.projects.champion_records import ChampionRecord, fetch_cham
 from zarathustra.sdk.projects.download import fetch_spec
 from zarathustra.sdk.projects.models import fetch_model_cid
 from zarathustra.sdk.submissions.attempts import Attempts
-from zarathustra.sdk.submissions.retrying import Notice, Notify, build_warning
+from zarathustra.sdk.submissions.retrying import Notice, Notify
 from zarathustra.sdk.submissions.tickets import Ticket, TicketFolder
 
 PREDICTIONS: Final = {
@@ -87,15 +87,14 @@ class ChampionCheck:
     _has_python_evaluator: bool | None = field(default=None, init=False)
 
     async def run(self, model: bytes, attempts: Attempts) -> list[Finding]:
-        """Make a dry run unless one is recorded, and return the reasons not to pay the bond."""
+        """Make a dry run unless one is recorded, and return the reasons not to pay the bond, and warnings."""
         project_id, checked, risks = attempts.ticket.project_id, None, []
         self._report_verdicts(attempts)
         # Scoring takes time, in which yet another model can win.
         while (record := await fetch_champion_record(self.reader, project_id)) != checked:
             self._champions.add(record.champion)
-            for warning in await fetch_contributor_warnings(self.reader, project_id):
-                self.notify(build_warning(warning))
-            risks = await self._check_against(record, model, attempts)
+            about_cap = await fetch_contributor_warnings(self.reader, project_id)
+            risks = [*about_cap, *await self._check_against(record, model, attempts)]
             checked = record
         return [*self._find_lost_tickets(attempts), *risks]
 
@@ -138,19 +137,20 @@ class ChampionCheck:
     async def _check_against(self, record: ChampionRecord, model: bytes, attempts: Attempts) -> list[Finding]:
         project_id = attempts.ticket.project_id
         self._read_rewards(record, attempts.ticket)
-        situation = await self._fetch_situation(record, attempts)
+        situation, advice = await self._fetch_situation(record, attempts), list[Finding]()
         if situation.is_copy:
             self.reward = Wei(0)
         else:
             if situation.has_new_champion:
                 await self._report_new_champion(situation.champion, attempts.ticket)
             if situation.dry_run is NoScore.NOT_STARTED:
-                situation = await self._add_dry_run(situation, project_id, model)
+                situation, advice = await self._add_dry_run(situation, project_id, model)
         risks = list_risks(situation)
         if not risks and isinstance(situation.dry_run, Outcome):
             self.notify(Notice("dry run", PREDICTIONS[situation.dry_run]))
         reason = Reason.NEW_CHAMPION if situation.has_winner else Reason.BOND_AT_RISK
-        return [Finding(rule, *_describe_risk(rule, situation, project_id, self.failure), reason) for rule in risks]
+        found = [Finding(rule, *_describe_risk(rule, situation, project_id, self.failure), reason) for rule in risks]
+        return [*found, *advice]
 
     async def _report_new_champion(self, index: SubmissionIndex, ticket: Ticket) -> None:
         champion = await self.reader.market.fetch_submission(ticket.project_id, index)
@@ -201,19 +201,20 @@ class ChampionCheck:
             self.failure = f"the dry run ended with {trial.outcome.name}"
         return trial if _is_verdict_on_model(trial.outcome) else NoScore.FAILED
 
-    async def _add_dry_run(self, situation: Situation, project_id: ProjectId, model: bytes) -> Situation:
-        """Return the situation after a dry run, and pass on its warnings."""
+    async def _add_dry_run(
+        self, situation: Situation, project_id: ProjectId, model: bytes
+    ) -> tuple[Situation, list[Finding]]:
+        """Return the situation after a dry run, and its warnings."""
         trial = await self._make_dry_run(project_id, model)
         if isinstance(trial, NoScore):
-            return replace(situation, dry_run=trial)
-        for warning in check_cap_loss(trial):
-            self.notify(build_warning(warning))
+            return replace(situation, dry_run=trial), []
+        advice = check_cap_loss(trial)
         chance = trial.promotion_chance
         if trial.outcome is Outcome.IMPROVED and chance is not None and chance < LIKELY_WIN:
-            self.notify(build_warning(UNSURE_WIN.format(chance=chance)))
-        if trial.is_worse_adapter:
-            self.notify(build_warning(OTHER_FROZEN_WEIGHTS))
-        return replace(situation, dry_run=trial.outcome, cap_loss=trial.cap_loss)
+            advice.append(Finding(Rule.UNSURE_WIN, UNSURE_WIN.format(chance=chance)))
+        if OTHER_FROZEN_WEIGHTS in trial.findings:
+            advice.append(OTHER_FROZEN_WEIGHTS)
+        return replace(situation, dry_run=trial.outcome, cap_loss=trial.cap_loss), advice
 
 
 def _describe_risk(rule: Rule, situation: Situation, project_id: ProjectId, failure: str) -> tuple[str, str]:

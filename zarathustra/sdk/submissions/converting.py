@@ -72,7 +72,7 @@ async def convert_model(
     `accepted`, such as a module that computes something else than the project's model.
     """
     architecture = await fetch_architecture(reader, project_id)
-    with collect_findings() as findings:
+    with collect_findings(accepted) as findings:
         converted = await _convert(reader, project_id, model, architecture, None, findings.append)
     decide_and_warn(findings, accepted, warn_user)
     return converted
@@ -140,7 +140,7 @@ async def _convert(
     content = await asyncio.to_thread(_read_if_file, model)
     if not isinstance(architecture, OpenArchitecture):
         if is_sb3_model(model):
-            model = _read_policy(model, architecture)
+            model = _read_policy(model, architecture, report)
         if architecture.language:
             return await asyncio.to_thread(encode_weights, model, architecture), None
         _require_weights_only(model, content)
@@ -155,14 +155,14 @@ async def _convert(
     return content, measure_usage(architecture, content)
 
 
-def _read_policy(model: Any, architecture: Architecture) -> Any:
+def _read_policy(model: Any, architecture: Architecture, report: Report) -> Any:
     """Return a Stable-Baselines3 model as a torch module, with the statistics that its weights were trained on."""
     from zarathustra.converters.modules.policies import read_trained_policy  # needs torch
 
-    policy, warnings = read_trained_policy(model)
+    policy, findings = read_trained_policy(model)
     policy.require_same_normalization(architecture.tensors)
-    for warning in warnings:
-        warn_user(warning)
+    for finding in findings:
+        report(finding)
     return policy
 
 

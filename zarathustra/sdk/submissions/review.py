@@ -3,7 +3,7 @@
 from collections.abc import Sequence
 from dataclasses import dataclass
 
-from zarathustra.core.findings import Accepted, Finding, Rule, decide_and_warn, is_stopping
+from zarathustra.core.findings import Accepted, Finding, Level, Rule, decide_and_warn, is_stopping
 from zarathustra.core.formatting.turns import PYTHON_WARNING
 from zarathustra.core.sealing import compute_exposed_size, count_leaked_bytes
 from zarathustra.formats.tensor_file import count_data_bytes
@@ -46,7 +46,10 @@ class Review:
         return await self.pricing.reprice(ticket)
 
     def _decide(self, findings: Sequence[Finding], accepted: Accepted) -> None:
-        decide_and_warn(findings, accepted, lambda text: self.pricing.check.notify(build_warning(text)))
+        # Warnings come first, because they can explain a refusal, such as that of an adapter on other frozen weights.
+        warnings = [finding for finding in findings if finding.rule.level is Level.WARNING]
+        for group in (warnings, [finding for finding in findings if finding not in warnings]):
+            decide_and_warn(group, accepted, lambda text: self.pricing.check.notify(build_warning(text)))
 
     async def _find_exposure(self, model: bytes, attempts: Attempts) -> list[Finding]:
         """Return a finding if the owner could read the model without paying for it."""

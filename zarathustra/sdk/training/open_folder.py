@@ -83,7 +83,7 @@ class OpenFolder:
                 or fails the check against the labels or `fitted_on`.
         """
         accepted, model = parse_accept(accept, force=force), load_model(model)
-        with collect_findings() as findings:
+        with collect_findings(accepted) as findings:
             content = self._convert_model(model, fitted_on, findings.append)
         looks_for_edits = fitted_on is None and not isinstance(model, bytes)  # a converted file takes no `fitted_on`
         if check := check_labels(self._artefacts, content, looks_for_edits=looks_for_edits):

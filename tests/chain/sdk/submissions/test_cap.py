@@ -66,10 +66,12 @@ async def reveal_as_owner(market, loss):
 
 async def test_dry_run_predicts_a_capped_miss_and_a_capped_win_and_both_verify(market, client):
     await open_project(market, measured=0.25)
-    assert "28% of the reward may go unpaid" in (await fetch_owner_warnings(client.reader, 1))[0]  # 0.2 × ln 4
+    assert (
+        "28% of the reward may go unpaid" in (await fetch_owner_warnings(client.reader, 1))[0].describe()
+    )  # 0.2 × ln 4
     await reveal_as_owner(market, 0.5)
     await market.certify(await build_verdict(market, 1, 0.5))
-    assert "needs MAE 0.20" in (await fetch_contributor_warnings(client.reader, 1))[0]  # 0.125 × exp 0.5
+    assert "needs MAE 0.20" in (await fetch_contributor_warnings(client.reader, 1))[0].describe()  # 0.125 × exp 0.5
     unpaid = RATE * (score(0.125) - score(0.25)) + ETHER // 10 - RATE * (score(0.5) - score(1))
 
     for index, loss, reward in ((2, 0.25, 0), (3, 0.125, unpaid)):
@@ -167,7 +169,7 @@ async def test_submission_warns_of_a_noisy_test_without_running_it(market, clien
 async def test_contributor_is_told_if_the_noise_cannot_be_checked(market, client):
     verdict = replace(await build_verdict(market, 1, 1), report_cid=compute_cid(b"a report that nobody stores"))
     await publish(market, CAPPED, artefacts=build_artefacts(), verdict=verdict)
-    [warning] = await fetch_contributor_warnings(client.reader, 1)
+    [warning] = map(str, await fetch_contributor_warnings(client.reader, 1))
     assert "noise is unknown" in warning
 
 
@@ -182,11 +184,11 @@ async def test_old_market_drops_the_cap_only_with_force_and_if_the_terms_allow_i
     await market.certify(await build_verdict(market, 1, 1))
 
     assert (await market.reader.fetch_stored_project(1)).reward_rule is RewardRule.LINEAR
-    [warning] = await fetch_owner_warnings(open_account(market, ACCOUNTS[OWNER]).reader, 1)
+    [warning] = map(str, await fetch_owner_warnings(open_account(market, ACCOUNTS[OWNER]).reader, 1))
     assert "drain the pool" in warning
     assert "--after" not in warning
 
 
 async def test_owner_of_an_uncapped_project_is_pointed_to_a_successor(market, client):
     await open_project(market, terms=replace(CAPPED, reward_rule=RewardRule.LINEAR))
-    assert "--after 1" in (await fetch_owner_warnings(client.reader, 1))[0]
+    assert "--after 1" in (await fetch_owner_warnings(client.reader, 1))[0].describe()

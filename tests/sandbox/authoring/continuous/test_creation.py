@@ -202,7 +202,7 @@ def test_limits_of_float32_are_named_and_masks_stay_boolean(create):
     [
         ("import numpy" + SQUARED_ERROR.replace("rng.", "numpy.random.default_rng(1)."), "same for every seed"),
         (SQUARED_ERROR.replace("** 2", "** 2, x"), "found tuple"),
-        (SQUARED_ERROR.replace("** 2", "* 0"), "has already reached the goal"),
+        (SQUARED_ERROR.replace("** 2", "* 0"), r"has already reached the goal.*\[unsuitable-goal\]"),
         (SQUARED_ERROR.replace("** 2", "** two"), "test.py, line 4: NameError"),
         ("import torch" + SQUARED_ERROR, "import"),
         ("open('test.py').close()" + SQUARED_ERROR, "sandbox"),

@@ -19,7 +19,7 @@ from zarathustra.scoring.evaluation import build_jobs
 from zarathustra.scoring.jobs import ScoringJob
 from zarathustra.scoring.owner_code.runner import OwnerCode
 from zarathustra.sdk.evaluation import preflight
-from zarathustra.sdk.evaluation.clipping import describe_clipping
+from zarathustra.sdk.evaluation.clipping import check_clipping
 from zarathustra.sdk.evaluation.soundness import SOLVES_NOTHING, _check_model_matters, validate_soundness
 from zarathustra.sdk.publishing.checking import check_contents
 from zarathustra.sdk.publishing.folders import LocalProject
@@ -51,14 +51,14 @@ async def check(score, artefacts, **changes):
 @pytest.mark.parametrize(
     ("artefacts", "message"),
     [
-        (build(x=FIXED), "same test data"),
-        (build(x=f"rng.permutation({FIXED})"), "same test data"),
-        (build(f"-np.mean({ERROR})", x=FIXED, loss_range=None), "same test data"),
-        (build(f"{ERROR} - 0.5"), "operators clip it at 0"),
+        (build(x=FIXED), "same test data.*fixed-test"),
+        (build(x=f"rng.permutation({FIXED})"), "same test data.*fixed-test"),
+        (build(f"-np.mean({ERROR})", x=FIXED, loss_range=None), "same test data.*fixed-test"),
+        (build(f"{ERROR} - 0.5"), "operators clip it at 0.*negative-losses"),
         (build("np.where(y.any(), 1 + y * y, -2.0)"), "loss is -2.000"),
         (build(f"1e-4 * {ERROR}", loss_range=0.01), "nobody can win.*Set min_gain well below 0.000"),
-        (build(f"1e-9 * {ERROR}"), "nobody can win.*scale tiny losses up"),
-        (build("x[:, 0] ** 2"), "whatever it predicts"),
+        (build(f"1e-9 * {ERROR}"), "nobody can win.*scale tiny losses up.*nobody-can-win"),
+        (build("x[:, 0] ** 2"), "whatever it predicts.*ignored-model"),
     ],
     ids=["own seed", "shuffled", "one score", "negative", "negative for a probe", "min_gain", "tiny", "no model"],
 )
@@ -119,7 +119,7 @@ async def test_clipping_is_reported_at_both_ends_in_the_owners_unit(score):
     scale = json.dumps({"name": "energy", "best": -1.5, "scale": 10.0})
     files = build(f"np.resize([-1.0, 0.5, 0.5, 9.0], SAMPLES)\nZARATHUSTRA_SCORE = {scale}", loss_range=1.0)
     job = ScoringJob(files.architecture, files.evaluator, files.parameters, 16, bytes(32))
-    low, high = await describe_clipping(score, job, await score(job), files.spec)
+    low, high = map(str, await check_clipping(score, job, await score(job), files.spec))
     assert "energy is -1.600, but operators clip it at -1.5" in low
     assert high.startswith("25% of your model's losses")
 

@@ -1,10 +1,11 @@
-"""A table or a solution whose hidden rows lack a class leaves it out of a metric that muting it would raise."""
+"""A table or a solution whose hidden rows lack a class gets no metric that muting it would raise unnoticed."""
 
 import numpy as np
 import pytest
 
 from zarathustra.authoring.competitions.creation import build_competition
 from zarathustra.drafting.options import Options
+from zarathustra.sdk.evaluation.holdout import validate_test_set
 
 ROWS = np.arange(600)
 TABLE = {
@@ -14,10 +15,22 @@ TABLE = {
 }
 
 
-@pytest.mark.parametrize(("metric", "labels"), [("f1", (0, 1)), ("balanced-accuracy", None)])
-@pytest.mark.parametrize("kind", [{"baseline": "linear"}, {"is_predictions": True}])
-def test_class_that_only_early_rows_have_does_not_count(kind, metric, labels):
+def build(metric, **kind):
     options = Options(deadline=4_000_000_000, target="y", time="day", metric=metric, is_invited=True, **kind)
     draft = build_competition(TABLE, options)
-    assert draft.artefacts.spec.evaluator.goals[0].labels == labels
-    assert draft.notes.get("not counted", "").startswith("tram, ") == (labels is not None)
+    validate_test_set(draft.artefacts, draft.test_set)  # as operators will
+    return draft
+
+
+@pytest.mark.parametrize("metric", ["f1", "balanced-accuracy"])
+def test_class_that_only_early_rows_have_does_not_count_in_a_fixed_architecture(metric):
+    draft = build(metric, baseline="linear", is_fixed=True)
+    assert draft.artefacts.spec.evaluator.goals[0].labels == ((0, 1) if metric == "f1" else None)
+    assert draft.notes.get("not counted", "").startswith("tram, ") == (metric == "f1")
+
+
+@pytest.mark.parametrize("metric", ["f1", "balanced-accuracy"])
+@pytest.mark.parametrize("kind", [{"baseline": "linear"}, {"is_predictions": True}])
+def test_open_architecture_cannot_leave_a_class_out_and_gets_an_objection(kind, metric):
+    draft = build(metric, **kind)
+    assert ("absent-class" in [finding.rule for finding in draft.findings]) == (metric == "f1")

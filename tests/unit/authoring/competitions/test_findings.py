@@ -5,10 +5,12 @@ import json
 import numpy as np
 import pandas as pd
 import pytest
+from click.testing import CliRunner
 from tokenizers import Tokenizer, models, normalizers, pre_tokenizers, trainers
 
 import zarathustra
 from tests.kit.media import build_reviews
+from zarathustra.cli.main import cli
 from zarathustra.sdk.projects.saved_findings import ACCEPTED_FILE, FILE, load_findings
 from zarathustra.telemetry.user_warnings import print_warnings
 
@@ -31,12 +33,49 @@ def list_refused(call, *arguments, **options):
 def test_creation_refuses_with_all_findings_and_waives_only_the_named_ones(tmp_path):
     folder, table = tmp_path / "p", TABLE.assign(y=TABLE.y + 2**20, copy=TABLE.y, source=["web", TOKEN] * 450)
 
-    assert list_refused(create, folder, table) == {"leaked-target", "rounded-target"}
-    assert list_refused(create, folder, table, accept=["leaked-target"]) == {"rounded-target"}
+    assert list_refused(create, folder, table) == {"leaked-target", "rounded-target", "secret-in-data"}
+    assert list_refused(create, folder, table, accept=["leaked-target"]) == {"rounded-target", "secret-in-data"}
     assert not list(tmp_path.iterdir())
 
     create(folder, table, accept=["leaked-target", "rounded-target", "perfect-baseline"])
     assert list_refused(zarathustra.check_project, folder) == {"secret-in-data"}
+
+
+def test_creation_names_a_key_in_a_category_once_and_check_refuses_it(tmp_path):
+    draft = create(tmp_path / "p", TABLE.assign(source=["web", TOKEN] * 450))
+
+    assert [finding.rule for finding in draft.findings] == ["secret-in-data"]
+    assert len(zarathustra.check_project(tmp_path / "p", force=True).findings) == 1
+
+
+def test_good_linear_fit_is_not_ruined_by_the_most_extreme_validation_rows(tmp_path):
+    table = TABLE.assign(y=X + NOISE / 300)
+    draft = create(tmp_path / "p", table, accept=["leaked-target", "perfect-baseline"])
+
+    (linear,) = (one.score for one in draft.estimates if one.model == "linear model")
+    assert draft.measure.to_value(linear) == pytest.approx(1 / 300, rel=0.15)
+    assert "score to beat" not in draft.notes
+
+
+def test_prize_follows_the_hidden_rows_if_validation_is_far_off(tmp_path):
+    table = TABLE.assign(day=range(900), y=X + np.where(np.arange(900) < 400, 0.2, 0.8) * NOISE)
+    draft = create(tmp_path / "p", table, time_column="day")
+    report = zarathustra.check_project(tmp_path / "p")
+
+    assert draft.artefacts.spec.metadata.baseline_score == pytest.approx(report.tried.test_score, rel=0.05)
+    assert draft.artefacts.spec.metadata.baseline_score != report.tried.test_score  # that would be a checksum
+    assert "score to beat" in draft.notes
+    assert "stale-estimate" not in [finding.rule for finding in report.findings]
+
+
+def test_summaries_fit_one_screen(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    TABLE.to_csv("rows.csv", index=False)
+    init = "init p --data rows.csv --target y --holdout 0.6 --deadline 30d --prize 1ETH --baseline linear"
+
+    for command in (init, "check p"):
+        result = CliRunner().invoke(cli, ["project", *command.split()], catch_exceptions=False)
+        assert (result.exit_code, len(result.stdout.splitlines()) <= 24) == (0, True), result.output
 
 
 def test_folder_remembers_accept_but_not_force(tmp_path):

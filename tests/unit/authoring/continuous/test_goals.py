@@ -81,7 +81,7 @@ def test_advice_for_a_generated_test_names_only_what_its_owner_can_change():
     generated = {"is_higher_better": True, "best": 1, "has_fixed_direction": True, "sample_name": "prompts"}
 
     assert "Use 8,000 prompts in each round" in choose(HITS, goal=0.999, **generated)[1]
-    with pytest.raises(Invalid, match=r"choose a higher goal$"):
+    with pytest.raises(Invalid, match=r"choose a higher goal \[unsuitable-goal\]$"):
         choose(HITS, goal=0.5, **generated)
 
 

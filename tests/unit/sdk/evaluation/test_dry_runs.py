@@ -158,7 +158,7 @@ def test_pending_submissions_count_as_earlier_tasks() -> None:
 def test_model_with_rare_failures_is_told_so():
     champion, better, slightly_worse, failed = [-5_000_000] * 32, -4_000_000, -5_100_000, -12_000_000
 
-    assert "in 31 of 32 rounds" in check_rare_failures(champion, [better] * 31 + [failed])[0]
+    assert "in 31 of 32 rounds" in check_rare_failures(champion, [better] * 31 + [failed])[0].message
     assert check_rare_failures(champion * 100, [better] * 3199 + [failed]), "even if it is still better on average"
     assert check_rare_failures(champion, [better] * 31 + [slightly_worse]) == []
     assert check_rare_failures(champion, [better, failed] * 16) == []

@@ -7,9 +7,9 @@ from tests.kit.goals import GOAL, score, write_evaluator
 from zarathustra.core.promotion import ModelRun
 from zarathustra.formats.measures import describe_evaluator
 from zarathustra.sdk.evaluation.power_analysis import advise, simulate_challenger
-from zarathustra.sdk.evaluation.win_probability import Pool, Rule, estimate_promotion_probability
+from zarathustra.sdk.evaluation.win_probability import Pool, WinRule, estimate_promotion_probability
 
-RULE = Rule(32, min_gain=14_000, alpha_ppm=10_000, is_worst_half=True)
+RULE = WinRule(32, min_gain=14_000, alpha_ppm=10_000, is_worst_half=True)
 
 
 def run(losses):

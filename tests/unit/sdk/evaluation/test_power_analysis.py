@@ -9,10 +9,15 @@ from tests.kit.scoring.artefacts import PYTHON_EVALUATOR, evaluator
 from zarathustra.core.promotion import ModelRun
 from zarathustra.core.types import Micro, Ppm
 from zarathustra.sdk.evaluation.power_analysis import advise, find_loss_range, measure_skew
-from zarathustra.sdk.evaluation.win_probability import Pool, Rule, estimate_promotion_probability, is_promoted_at_least
+from zarathustra.sdk.evaluation.win_probability import (
+    Pool,
+    WinRule,
+    estimate_promotion_probability,
+    is_promoted_at_least,
+)
 
 ROUNDS, SAMPLES = 32, 256
-RULE = Rule(ROUNDS, Micro(1_000), Ppm(10_000))
+RULE = WinRule(ROUNDS, Micro(1_000), Ppm(10_000))
 ZERO = Micro(0)
 
 

@@ -3,17 +3,15 @@
 import gzip
 import io
 from dataclasses import replace
-from pathlib import Path
 
 import numpy as np
 import pandas as pd
 import pytest
 from safetensors.numpy import save
 
-from tests.kit.simnet.projects import ARTEFACTS, TERMS
+from tests.kit.simnet.projects import ARTEFACTS
 from zarathustra.core.findings import Rule
 from zarathustra.formats.archives import build_archive
-from zarathustra.sdk.publishing.folders import LocalProject
 from zarathustra.sdk.publishing.public_secrets import check_public_files
 
 TOKEN = b"ghp_" + b"x" * 36
@@ -23,7 +21,7 @@ CHARACTERS = save({"x": np.array([*TEXT], np.int64)})
 
 
 def check(test_set=b"", **changes):
-    return check_public_files(LocalProject(Path(), replace(ARTEFACTS, **changes), TERMS, test_set))
+    return check_public_files(replace(ARTEFACTS, **changes), test_set)
 
 
 def attach(name, content):

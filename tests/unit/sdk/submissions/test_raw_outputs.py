@@ -31,12 +31,12 @@ def create(folder, op):
     return load_artefacts(folder), model
 
 
-def predict(files, model):
+def predict(files, model, note=None):
     architecture, findings = files.spec.architecture, []
     graph = build_graph(
         *read_model(architecture, _import_for_project(files, architecture, model, findings.append), b"")
     )
-    assert findings == []
+    assert [note in finding.message for finding in findings] == ([True] if note else [])
     return next(iter(graph.compute({"x": ROWS}).values()))
 
 
@@ -71,6 +71,6 @@ def test_declared_logits_survive_a_change_of_the_metadata():
 
 def test_earlier_project_still_gets_logits_with_a_warning(tmp_path):
     files, model = create(tmp_path, "Softmax")
-    with pytest.warns(UserWarning, match="final sigmoid or softmax is undone"):
-        logits = predict(replace(files, metadata=b'{"format": "metadata/1", "title": "Old"}'), model)
+    files = replace(files, metadata=b'{"format": "metadata/1", "title": "Old"}')
+    logits = predict(files, model, note="final sigmoid or softmax is undone")
     np.testing.assert_allclose(np.diff(logits), np.diff(ROWS), atol=1e-5)

@@ -4,8 +4,7 @@ import asyncio
 from typing import Final
 
 from zarathustra.core.competition import Competition
-from zarathustra.core.errors import Invalid
-from zarathustra.core.reasons import Reason
+from zarathustra.core.findings import Refusal, Rule
 from zarathustra.formats.tensor_file import have_same_tensors
 from zarathustra.sdk.competitions.host.hosting import find_test_set_copy
 from zarathustra.sdk.competitions.test_set_copies import compute_seal
@@ -27,7 +26,7 @@ async def validate_unused(reader: Reader, test_set: bytes) -> None:
         competitions = await asyncio.gather(*map(reader.holdout.fetch_competition, page))
         for project_id, one in zip(page, competitions, strict=True):
             if _has_spent(one) and (one.seal == seal or _has_same_rows(one, test_set)):
-                raise Invalid(Reason.BAD_ARGUMENT, _explain(project_id, one), project_id=project_id)
+                raise Refusal.of(Rule.SPENT_TEST_SET, _explain(project_id, one), project_id=project_id)
 
 
 def _is_public(competition: Competition) -> bool:

@@ -26,7 +26,8 @@ An `evaluator/7` is an extended evaluator that returns one score per round, and 
 Its `evaluate` gets `data` only if that file has other arrays too.
 
 An `evaluator/13` on an `architecture/6` also declares the most tokens in a round and in one text, which set its price.
-SAMPLES is then the number of texts in a call, and CALLS the number of passes through the model.
+SAMPLES is then the number of texts in a call, and CALLS the number of passes through the model. On a traced language
+model, the same declaration makes operators run the graph with a key-value cache (see `decoder.cached_graph`).
 
 The first character tells Python from JSON, because every JSON evaluator starts with a brace.
 """
@@ -59,7 +60,13 @@ from zarathustra.formats.python_imports import (
     remove_unreachable_blocks,
     validate_imports,
 )
-from zarathustra.formats.token_budget import ROUND_TOKENS, TEXT_TOKENS, Budget, validate_token_budget
+from zarathustra.formats.token_budget import (
+    ROUND_TOKENS,
+    TEXT_TOKENS,
+    Budget,
+    validate_graph_budget,
+    validate_token_budget,
+)
 from zarathustra.formats.tokenizer_settings import read_tokenizer
 from zarathustra.formats.work import Effort, validate_budget, validate_public_rows
 
@@ -108,8 +115,13 @@ def prepare_python(architecture: AnyArchitecture, raw: bytes, raw_data: bytes, r
         get_batching(rounds)
     if evaluator.has_data:
         validate_public_rows(architecture)
+    budget = find_token_budget(raw, evaluator)
     if isinstance(architecture, Architecture) and architecture.language:
-        validate_token_budget(architecture.language, read_token_budget(raw, evaluator), rounds)
+        if budget is None:
+            raise _invalid(f"a Python evaluator of a pinned base needs {ROUND_TOKENS} and {TEXT_TOKENS}")
+        validate_token_budget(architecture.language, budget, rounds)
+    elif isinstance(architecture, Architecture) and budget:
+        validate_graph_budget(architecture, budget, rounds, sent=len(raw_data))
     else:
         calls, times = (1, evaluator.calls) if evaluator.calls else (MAX_CALLS, 1)
         validate_budget(architecture, Effort(evaluator.samples, rounds, calls=calls, times=times, sent=len(raw_data)))
@@ -122,9 +134,12 @@ def prepare_python(architecture: AnyArchitecture, raw: bytes, raw_data: bytes, r
     return evaluator
 
 
-def read_token_budget(raw: bytes, declared: PythonEvaluator) -> Budget:
-    """Return the limits of a round on a pinned base. Raises Invalid(BAD_EVALUATOR) if the file declares none."""
-    constants = dict(_iter_constants(_parse(raw), (ROUND_TOKENS, TEXT_TOKENS)))
+def find_token_budget(raw: bytes, declared: PythonEvaluator) -> Budget | None:
+    """Return a round's limits if the file calls a decoder, which only `evaluator/13` can. Raises Invalid."""
+    if not versions.has_tokenizer(raw):
+        return None
+    if not (constants := dict(_iter_constants(_parse(raw), (ROUND_TOKENS, TEXT_TOKENS)))):
+        return None
     tokens, length = (_parse_count(name, constants.get(name), 1, 2**31) for name in (ROUND_TOKENS, TEXT_TOKENS))
     return Budget(batch=declared.samples, passes=declared.calls or MAX_CALLS, tokens=tokens, length=length)
 

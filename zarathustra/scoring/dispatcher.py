@@ -20,9 +20,9 @@ from zarathustra.formats.open_architecture import AnyArchitecture, parse_any_arc
 from zarathustra.formats.parameters import Tensors
 from zarathustra.formats.python_evaluator import (
     PythonEvaluator,
+    find_token_budget,
     is_python,  # noqa: TID251
     prepare_python,
-    read_token_budget,
 )
 from zarathustra.formats.work import prepare_evaluator
 from zarathustra.sandbox.frames import Pipes
@@ -40,7 +40,7 @@ from zarathustra.scoring.jobs import (
     encode_run,
     read_request,
 )
-from zarathustra.scoring.language.decoders import open_decoder
+from zarathustra.scoring.language.decoders import open_project_decoder
 from zarathustra.scoring.owner_code.answers import Compute, GraphCompute, ModelCallHandler
 from zarathustra.scoring.owner_code.call_limits import serve_calls
 from zarathustra.scoring.owner_code.decoder_calls import DecoderCallHandler
@@ -159,10 +159,9 @@ class Dispatcher:
     def _load_for_python_evaluator(self, job: ScoringJob) -> _PythonModel:
         architecture = self._parse(job.architecture)
         declared = prepare_python(architecture, job.evaluator, job.data, job.rounds)
-        if isinstance(architecture, Architecture) and (model := architecture.language):
-            budget = read_token_budget(job.evaluator, declared)
-            decoder = open_decoder(model, job.parameters, max_length=budget.length)
-            return _PythonModel(declared, partial(DecoderCallHandler, decoder, model.config.vocabulary, budget))
+        if isinstance(architecture, Architecture) and (budget := find_token_budget(job.evaluator, declared)):
+            decoder = open_project_decoder(architecture, job.parameters, job.base, max_length=budget.length)
+            return _PythonModel(declared, partial(DecoderCallHandler, decoder, decoder.vocabulary, budget))
         graph, tensors = read_model(architecture, job.parameters, job.base)
         if declared.handles_non_finite:  # its format always has the float32 engine
             compute: Compute = GraphCompute(NonFiniteGraph(graph, tensors))

@@ -74,6 +74,12 @@ class EquivalentModule(GraphModule):
         )
         return outputs[0] if len(outputs) == 1 else outputs
 
+    @torch.no_grad()
+    def compute_tensors(self, replaced: Mapping[str, Tensor]) -> Tensors:
+        """Return the nodes' tensors as an inference engine takes them, with some of the module's weights replaced."""
+        weights = concatenate_weights(self.architecture, {**self.state_dict(), **replaced}).float()
+        return {name: tensor.cpu().numpy() for name, tensor in self._graph.look_up_tensors(weights).items()}
+
 
 def _drop_extra_state(_module: nn.Module, state: dict[str, Any], prefix: str, *_: object) -> None:
     """Remove the entries of the owner's state dict that no project has: counters, and settings such as `_metadata`."""
@@ -121,7 +127,7 @@ class GraphFunction:
         self._last_uses = compute_last_uses(architecture.nodes, architecture.outputs)
 
     def run(self, weights: Tensor, inputs: Sequence[Tensor]) -> list[Tensor]:
-        graph, tensors = self._architecture, self._look_up_tensors(weights)
+        graph, tensors = self._architecture, self.look_up_tensors(weights)
         values = {
             item.id: x.to(weights.dtype).reshape(-1, *item.shape) for item, x in zip(graph.inputs, inputs, strict=True)
         }
@@ -132,7 +138,7 @@ class GraphFunction:
                 del values[name]
         return [values[name] for name in graph.outputs]
 
-    def _look_up_tensors(self, weights: Tensor) -> dict[str, Tensor]:
+    def look_up_tensors(self, weights: Tensor) -> dict[str, Tensor]:
         if self._positions.device != weights.device:
             self._positions = self._positions.to(weights.device)
             self._constants = {name: one.to(weights.device) for name, one in self._constants.items()}

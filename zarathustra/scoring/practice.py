@@ -18,7 +18,9 @@ from torch.func import functional_call
 
 from zarathustra.core.errors import Invalid
 from zarathustra.formats.score_scale import find_score_scale
+from zarathustra.scoring.language.decoders import open_graph_decoder
 from zarathustra.scoring.owner_code.arrays import Array
+from zarathustra.scoring.owner_code.decoder_calls import DecoderCallHandler
 from zarathustra.scoring.owner_code.local import LocalEvaluator
 
 OUTPUT_NOISE: Final = 0.3  # relative to the outputs' size; enough to change decisions under a loss of 0 or 1
@@ -118,6 +120,11 @@ class OwnerJudge:
         self, key: bytes, *, noise: float = 0.0, weights: Mapping[str, Tensor] | None = None
     ) -> tuple[Array, list[Call]]:
         """Run one round. Return its losses, and its calls to the model."""
+        if budget := self._evaluator.token_budget:  # torch would need a pass over the whole text for each new token
+            tensors = self._module.compute_tensors(weights or {})
+            decoder = open_graph_decoder(self._module.architecture, tensors, max_length=budget.length)
+            handler = DecoderCallHandler(decoder, decoder.vocabulary, budget, rounds=1)
+            return self._evaluator.compute_losses(key, handler.call), []
         calls, generator = [], torch.Generator().manual_seed(int.from_bytes(key[:7]))
 
         @torch.no_grad()

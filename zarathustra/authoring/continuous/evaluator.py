@@ -76,7 +76,7 @@ class PreparedEvaluator:
 
 
 @dataclass(frozen=True)
-class _Training:
+class Training:
     """Published training data for contributors, and the wrapper's setting that names a loss for them."""
 
     sample: Sequence[Array]
@@ -142,7 +142,7 @@ def prepare_evaluator(
         settings["HANDLES_NON_FINITE"] = True
 
     rows = min(size.effort.samples, DEFAULT_SAMPLES)
-    training = _prepare_training(file, signature, metric, rows=rows)
+    training = prepare_training(file, signature, metric, rows=rows)
     needs_adapter = signature.needs_adapter or any(trial_round.needs_adapter for trial_round in trial.rounds)
     wrapper = Wrapper(
         scale,
@@ -174,7 +174,8 @@ def build_objective(metric: Metric | None, options: ContinuousOptions, baseline:
     return Objective(options.metric or ("score" if is_score else "loss"), options.higher_is_better, goal, best)
 
 
-def _prepare_training(file: OwnFile, signature: Signature, metric: Metric | None, *, rows: int) -> _Training:
+def prepare_training(file: OwnFile, signature: Signature, metric: Metric | None, *, rows: int) -> Training:
+    """Generate the sample of training data, and choose the loss with which the pulled script trains on such data."""
     sample, settings = [], {}
     try:
         sample = _generate_sample(file, rows) if file.find_function("generate") else []
@@ -186,8 +187,8 @@ def _prepare_training(file: OwnFile, signature: Signature, metric: Metric | None
                 settings = {"TRAINING_LOSS": loss.value}
     except Invalid as error:
         why = f"Contributors cannot train on the data of generate(rng, n): {error.message.rstrip('.')}."
-        return _Training(sample, {}, [Finding(Rule.INCOMPLETE_KIT, why)])
-    return _Training(sample, settings)
+        return Training(sample, {}, [Finding(Rule.INCOMPLETE_KIT, why)])
+    return Training(sample, settings)
 
 
 def _check_own_clip(trial: TorchTrial) -> Iterator[Finding]:

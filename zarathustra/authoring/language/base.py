@@ -15,6 +15,7 @@ from zarathustra.core.reasons import Reason
 from zarathustra.files.lora import build_empty_adapter, encode_adapter
 from zarathustra.formats.language_model import MAX_WORK, PinnedModel
 from zarathustra.formats.pinned_base import CONFIG
+from zarathustra.scoring.decoder.decoder import BatchDecoder
 from zarathustra.scoring.language.backends import Losses, Mask, Tokens
 from zarathustra.scoring.language.decoders import open_decoder
 from zarathustra.sdk.bases import pin_base
@@ -82,16 +83,23 @@ class TransformersDecoder:
 
 
 def check_losses(base: OwnBase, transformers: TransformersDecoder, texts: Sequence[Tokens]) -> Iterator[Finding]:
+    """Like `compare_losses`, for a pinned base."""
+    decoder = open_decoder(base.model, base.adapter, max_length=max(map(len, texts)))
+    return compare_losses(decoder, transformers, texts, "Pass the model with its `tokenizer`, so that it is traced.")
+
+
+def compare_losses(
+    decoder: BatchDecoder, transformers: TransformersDecoder, texts: Sequence[Tokens], remedy: str
+) -> Iterator[Finding]:
     """Check that operators compute the same model, which equal scores do not show if it solves nothing."""
     masks = [[place > 0 for place in range(len(text))] for text in texts]
-    decoder = open_decoder(base.model, base.adapter, max_length=max(map(len, texts)))
     expected, found = (np.concatenate(backend.losses(texts, masks)) for backend in (transformers, decoder))
     if not np.allclose(found, expected, rtol=LOSS_TOLERANCE, atol=LOSS_TOLERANCE):
         yield Finding(
             Rule.OPERATORS_DISAGREE,
             f"On your texts, a token's loss in transformers differs from the operators' by up to "
             f"{np.abs(found - expected).max():.3g}, so they compute another model.",
-            "Pass the model with its `tokenizer`, so that it is traced.",
+            remedy,
         )
 
 

@@ -38,7 +38,7 @@ def write_test(run: TrialRun, test: LanguageTest) -> OwnFile:
     values = {field.name: getattr(test, field.name) for field in fields(test) if field.name != "names"}
     settings = ", ".join(f"{name}={_to_literal(value)!r}" for name, value in values.items())
     source = run.file.source.rstrip() + ENDING.format(settings=settings)
-    if test.graph and not test.has_own_evaluate:
+    if test.shape and not test.has_own_evaluate:
         source += TRAINING_DATA
     budget = get_declared_budget(test)
     return replace(
@@ -76,22 +76,34 @@ def describe_test(test: LanguageTest, rounds: int) -> dict[str, str]:
     budget = Budget(*test.budget)
     if test.has_own_evaluate:
         limits = f"a round has up to {budget.tokens:,} tokens, in texts of up to {budget.length:,}"
-        return {"text": f"{limits}. Answers beyond that are cut; ROUND_TOKENS and TEXT_TOKENS in your file allow more"}
+        advice = "Answers beyond that are cut; ROUND_TOKENS and TEXT_TOKENS in your file allow more"
+        return {"text": f"{limits}. {advice}", **_describe_cache(test)}
     low, high = test.reward_range
     scored = f"the mean reward, {low:g} to {high:g}, of answers of up to {test.max_new_tokens} tokens"
     if test.is_exact:
         scored = "the share that greedy generation answers exactly"
+    prompts = "1 prompt" if test.prompts == 1 else f"{test.prompts:,} prompts"
     notes = {
-        "text": f"a round has {test.prompts:,} prompts, in texts of up to {budget.length} tokens",
+        "text": f"a round has {prompts}, in texts of up to {budget.length} tokens",
         "score": scored,
         "provable gain": f"{describe_provable_gain(test.prompts, rounds)}. More PROMPTS prove smaller gains",
         "training": "contributors get your tokenizer, and rows of text",
+        **_describe_cache(test),
     }
     if test.is_exact and test.graph and not test.graph.is_causal:
         notes["passes"] = "one for each token of an answer, because other weights might let a token see later ones"
     if test.answer_format != "{}":
         notes["completions"] = f"`reward` wants {test.answer_format.format('…')!r}, so contributors train on that"
     return notes
+
+
+def _describe_cache(test: LanguageTest) -> dict[str, str]:
+    if test.has_cache:
+        return {"cache": "operators generate with a key-value cache"}
+    if test.graph is None or test.is_exact:
+        return {}
+    causes = "eager attention, prompt tuning or a short sliding window"
+    return {"cache": f"none, as with {causes}, so each new token costs a pass over the whole text"}
 
 
 def _to_literal(value: Any) -> Any:

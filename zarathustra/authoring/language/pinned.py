@@ -1,28 +1,19 @@
 """Creates a project on a pinned base, whose entries are LoRA adapters. Nothing is traced, and no weights are copied."""
 
-import secrets
-import time
-from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from pathlib import Path
 from typing import Any, Final
-from zlib import crc32
-
-import numpy as np
 
 from zarathustra.authoring.continuous.creation import (
     NO_NETWORK,
     check_sources,
     save_files,
-    stop_at_error,
     write_metadata,
 )
 from zarathustra.authoring.continuous.drafts import ContinuousDraft, ContinuousOptions
-from zarathustra.authoring.continuous.evaluator import PreparedEvaluator, build_objective, validate_evaluator
-from zarathustra.authoring.continuous.goals import choose_scale
-from zarathustra.authoring.continuous.limits import Size
+from zarathustra.authoring.continuous.evaluator import PreparedEvaluator, validate_evaluator
 from zarathustra.authoring.continuous.model_source import read_own_file
-from zarathustra.authoring.continuous.own_code import OwnFile, TrialRound, average_samples, parse_result
+from zarathustra.authoring.continuous.own_code import OwnFile
 from zarathustra.authoring.continuous.packing.discovery import pack_imports
 from zarathustra.authoring.continuous.packing.installed import importing_beside
 from zarathustra.authoring.continuous.packing.selection import Selection
@@ -32,41 +23,32 @@ from zarathustra.authoring.continuous.terms import Offer, fetch_offer, write_ter
 from zarathustra.authoring.continuous.trial import (
     TorchTrial,
     check_agreement,
-    check_variety,
     compare_means,
-    get_round_key,
     score_as_operator,
 )
-from zarathustra.authoring.continuous.wrapper import Wrapper
 from zarathustra.authoring.language import sizing
 from zarathustra.authoring.language.base import OwnBase, TransformersDecoder, check_losses, pin_own_base
+from zarathustra.authoring.language.decoder_trial import prepare_decoder_test
 from zarathustra.authoring.language.evaluator import adapt_options, describe_test, get_declared_budget, write_test
 from zarathustra.authoring.language.tokenizer import load_tokenizer
 from zarathustra.authoring.language.trial_run import TextTask, TrialRun, run_trial, validate_arguments
 from zarathustra.authoring.language.verifier import check_in_sandbox
 from zarathustra.converters.modules import ConvertedModule
 from zarathustra.core.errors import Invalid
-from zarathustra.core.findings import Finding, Level, collect_findings, decide
+from zarathustra.core.findings import Finding, Level, collect_findings, decide, stop_at_error
 from zarathustra.core.reasons import Reason
-from zarathustra.core.statistics.worst_half import get_batching
-from zarathustra.core.types import Seed
 from zarathustra.formats import metadata
 from zarathustra.formats.language_model import PinnedModel, encode_language_architecture
 from zarathustra.formats.measures import WORK_PER_SECOND
 from zarathustra.formats.spec import ProjectSpec
 from zarathustra.formats.token_budget import (
-    ROUND_TOKENS,
-    TEXT_TOKENS,
     Budget,
     compute_round_work,
     count_cached_tokens,
     validate_token_budget,
 )
-from zarathustra.formats.work import Effort
 from zarathustra.runtime.network_file import DEFAULT_MAX_TFLOP
-from zarathustra.scoring.language.backends import split
 from zarathustra.scoring.language.rounds import LanguageTest
-from zarathustra.scoring.owner_code.decoder_calls import DecoderCallHandler
 from zarathustra.sdk.bases import prepare_base
 from zarathustra.sdk.evaluation.soundness import SOLVES_NOTHING
 from zarathustra.sdk.evaluation.unsandboxed import NOT_SANDBOXED
@@ -87,9 +69,7 @@ from zarathustra.sdk.projects.packed_code import check_licences, describe_packag
 from zarathustra.sdk.projects.saved_findings import remember_accepted, save_findings
 from zarathustra.sdk.projects.tokenizer_files import write_tokenizer_files
 from zarathustra.sdk.publishing.folders import ANY_LIMITS
-from zarathustra.telemetry.status_line import report_rounds
 
-MAX_BATCH: Final = 256  # texts in one call
 TFLOP: Final = 10**12
 
 
@@ -111,7 +91,7 @@ async def create_pinned_project(
     options.progress("fetching the base model")
     base = pin_own_base(module, task.rank)
     task = replace(task, tokenizer=load_tokenizer(base.source) if task.tokenizer is None else task.tokenizer)
-    with importing_beside(file.path), collect_findings() as findings:
+    with importing_beside(file.path), collect_findings(options.accepted) as findings:
         options.progress("trying the tasks")
         run = run_trial(file, task, base.load_generation_config(), options)
         options = adapt_options(options, run)
@@ -131,12 +111,14 @@ def _size_test(run: TrialRun, model: PinnedModel, max_work: int) -> LanguageTest
         raise Invalid(Reason.BAD_ARGUMENT, "the tokenizer has tokens that the base lacks: use the base's own")
     if run.test.has_own_evaluate:
         max_length = min(model.config.max_length, count_cached_tokens(model.config))
-        test = sizing.size_own_test(run, run.test, MAX_BATCH, max_length)
+        test = sizing.size_own_test(run, run.test, sizing.MAX_BATCH, max_length)
     else:
         if run.test.is_exact:
             sizing.count_answer_tokens(run)  # refuses answers that exceed max_new_tokens
         validate_token_budget(model, Budget(length=max(map(run.test.count_tokens, run.tasks))), ROUNDS)
-        test = sizing.fit_prompts(run, run.test, MAX_BATCH, lambda sized: _compute_work(model, sized) <= max_work)
+        test = sizing.fit_prompts(
+            run, run.test, sizing.MAX_BATCH, lambda sized: _compute_work(model, sized) <= max_work
+        )
     if (work := _compute_work(model, test)) > max_work:
         why = f"the test takes {work / TFLOP:,.1f} TFLOP for each model, and the network allows {max_work // TFLOP:,}"
         raise Invalid(Reason.TOO_EXPENSIVE, f"{why}: use fewer or shorter texts in a round")
@@ -152,74 +134,31 @@ async def _build_artefacts(
     folder: Path, base: OwnBase, run: TrialRun, test: LanguageTest, options: ContinuousOptions, findings: list[Finding]
 ) -> tuple[Artefacts, TorchTrial]:
     """Score the baseline in transformers, derive the scale from that, and pack and rehearse the evaluator."""
-    file, budget = write_test(run, test), get_declared_budget(test)
+    file = write_test(run, test)
     validate_evaluator(file, options)
     selection, about = Selection(options.packages or (), file.path), write_metadata(folder, file, options)
     prepare_base(base.model.base, base.source)
     options.progress("scoring it in transformers")
-    trial = _score_in_transformers(base, file, budget, options, findings)
-    findings += check_variety(trial)
-    objective = build_objective(None, options, trial.baseline.mean)
-    objective = replace(objective, has_fixed_direction=not test.has_own_evaluate, sample_name=options.sample_name)
-    scale, about_goal = choose_scale(trial.baseline, objective, get_batching(ROUNDS).size)
-    findings += about_goal
+    prepared = _score_in_transformers(base, file, test, options, findings)
 
     options.progress("packing what the evaluator imports")
     architecture = encode_language_architecture(replace(base.model, max_work=_compute_work(base.model, test)))
-    settings = {**(file.settings or {}), ROUND_TOKENS: budget.tokens, TEXT_TOKENS: budget.length}
-    size = Size(Effort(budget.batch, ROUNDS, times=budget.passes), 0, ())
-    prepared = PreparedEvaluator(file, Wrapper(scale, settings), trial, size, sample=())
     prepared, unmet_needs = await pack_imports(prepared, selection, ConvertedModule(architecture, base.adapter, b""))
     spec = ProjectSpec(architecture=architecture, evaluator=prepared.source, metadata=about, preprocessing=b"")
     artefacts = Artefacts.from_spec(spec, base.adapter, data=prepared.data)
     findings += [*unmet_needs, *check_in_sandbox(file, artefacts)]
     stop_at_error(findings, options.accepted)
-    return artefacts, trial
+    return artefacts, prepared.trial
 
 
 def _score_in_transformers(
-    base: OwnBase, file: OwnFile, budget: Budget, options: ContinuousOptions, findings: list[Finding]
-) -> TorchTrial:
-    decoder, seed = TransformersDecoder(base.load_in_transformers()), Seed(secrets.token_bytes(32))
-    handler = DecoderCallHandler(decoder, base.model.config.vocabulary, budget, options.torch_rounds)
-    rounds, texts = [], list[list[int]]()
-    for number in range(options.torch_rounds):
-        trial_round, read = _run_round(file, handler, get_round_key(seed, number), options.metric)
-        rounds.append(trial_round)
-        texts += [text for text in read if len(text) > 1][:1]
-        report_rounds(len(rounds), options.torch_rounds)
+    base: OwnBase, file: OwnFile, test: LanguageTest, options: ContinuousOptions, findings: list[Finding]
+) -> PreparedEvaluator:
+    decoder = TransformersDecoder(base.load_in_transformers())
+    prepared, texts = prepare_decoder_test(file, test, decoder, base.model.config.vocabulary, options, findings)
     if texts:
         findings += check_losses(base, decoder, texts)
-    return TorchTrial(seed, rounds)
-
-
-def _run_round(
-    file: OwnFile, handler: DecoderCallHandler, key: bytes, metric: str | None
-) -> tuple[TrialRound, list[list[int]]]:
-    """Run a round, and also return the texts that it gave the model."""
-    calls, started = list[Sequence[Any]](), time.thread_time()
-
-    def call(*arrays: Any) -> Any:
-        calls.append(arrays)
-        outputs = handler.call(*arrays)
-        return outputs if len(outputs) > 1 else outputs[0]
-
-    def evaluate(names: Mapping[str, Any], rng: np.random.Generator) -> Any:
-        return parse_result(names["evaluate"](call, rng), metric)
-
-    result, seconds = file.run_seeded(key, evaluate), time.thread_time() - started
-    texts = [text.tolist() for _, tokens, lengths, *_ in calls for text in split(tokens, lengths)]
-    trial_round = TrialRound(
-        values=average_samples(result),
-        rows=[len(lengths) for _, _, lengths, *_ in calls] or [0],
-        seconds=seconds,
-        evaluate_seconds=seconds,
-        step_seconds=0.0,
-        checksum=sum(crc32(tokens.tobytes()) for _, tokens, *_ in calls),
-        needs_adapter=False,
-        extremes=(float(result.min()), float(result.max())),
-    )
-    return trial_round, texts
+    return prepared
 
 
 async def _score_and_save(

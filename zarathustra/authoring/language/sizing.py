@@ -17,6 +17,7 @@ from zarathustra.formats.token_budget import Budget
 from zarathustra.scoring.language.rounds import FILLER, LanguageTest, StandIn
 
 MAX_PROMPTS: Final = 256  # more would mostly raise the fee
+MAX_BATCH: Final = 256  # texts in one call to a decoder
 MAX_REDRAWN_SHARE: Final = 0.02
 DEVIATIONS: Final = 6  # of a round's tokens above their mean, beyond which its last answers would be cut
 MEASURED_ROUNDS: Final = 16  # of the owner's `evaluate`, for each kind of answer

@@ -12,25 +12,32 @@ from torch import Tensor
 
 from zarathustra.authoring.continuous.creation import create_project
 from zarathustra.authoring.continuous.drafts import ContinuousDraft, ContinuousOptions
+from zarathustra.authoring.continuous.evaluator import PreparedEvaluator, prepare_evaluator, prepare_training
 from zarathustra.authoring.continuous.limits import fits_budget
 from zarathustra.authoring.continuous.model_source import read_own_file
 from zarathustra.authoring.continuous.own_code import OwnFile
 from zarathustra.authoring.continuous.packing.installed import importing_beside
+from zarathustra.authoring.continuous.signature import Signature
 from zarathustra.authoring.continuous.sizing import ROUNDS
 from zarathustra.authoring.language import sizing
+from zarathustra.authoring.language.base import TransformersDecoder, compare_losses
+from zarathustra.authoring.language.decoder_trial import prepare_decoder_test
 from zarathustra.authoring.language.evaluator import adapt_options, describe_test, get_declared_budget, write_test
 from zarathustra.authoring.language.trial_run import TextTask, TrialRun, run_trial, validate_arguments
 from zarathustra.authoring.language.verifier import check_in_sandbox
 from zarathustra.converters.modules import ConvertedModule
 from zarathustra.converters.modules.causality import CausalityProof
+from zarathustra.converters.modules.state import copy_for_evaluation
 from zarathustra.core.errors import Invalid
 from zarathustra.core.findings import Finding
 from zarathustra.core.reasons import Reason
 from zarathustra.files.user_files import write_file
 from zarathustra.formats.architecture import Architecture, parse_architecture
-from zarathustra.formats.token_budget import Budget
+from zarathustra.formats.decoder.cached_graph import derive_cached_graph
+from zarathustra.formats.token_budget import Budget, compute_graph_work
 from zarathustra.formats.work import Effort
 from zarathustra.scoring.language.backends import GraphShape
+from zarathustra.scoring.language.decoders import open_project_decoder
 from zarathustra.scoring.language.rounds import LanguageTest
 from zarathustra.scoring.owner_code.messages import MAX_MESSAGE_BYTES
 from zarathustra.sdk.network.client import OpenReader, open_reader
@@ -40,10 +47,12 @@ from zarathustra.sdk.projects.folder import TERMS, require_empty
 from zarathustra.sdk.projects.tokenizer_files import write_tokenizer_files
 
 TRACED_PROMPTS: Final = 5  # in the rounds that show how the model is called
+TRACED_PASSES: Final = 2  # in those rounds
 COMPARED_PROMPTS: Final = 64  # in those that choose a successor's baseline
 LOSS_PLACES: Final = 8  # whose logits a pass returns, if the owner's test asks for losses
 MAX_CALL_LOGITS: Final = MAX_MESSAGE_BYTES // 2 // 8
 MAX_ROUND_LOGITS: Final = 2**27  # the evaluator reads them within its own CPU time
+WITHOUT_CACHE: Final = 'Load the model with `attn_implementation="eager"`, so that operators use no key-value cache.'
 
 
 def select_logits(model: Any, ids: Tensor, places: Tensor) -> Tensor:
@@ -80,10 +89,15 @@ async def create_traced_project(
         max_length = getattr(model.config, "max_position_embeddings", sizing.UNLIMITED)
         test = _choose_shape(run, vocabulary, max_length, TRACED_PROMPTS if options.after is None else COMPARED_PROMPTS)
 
+    traced: ConvertedModule
+
     def fit_evaluator(_file: OwnFile, converted: ConvertedModule) -> OwnFile:
-        nonlocal test
+        nonlocal test, traced
+        traced = converted
         architecture, (width, places, _) = parse_architecture(converted.architecture), test.shape
-        if test.is_exact or places > 1:
+        if not test.is_exact and _allows_cache(architecture):  # one pass decides an exact answer, so it needs none
+            test = replace(test, has_cache=True)
+        elif test.is_exact or places > 1:
             options.progress("proving that the model cannot see its answers")
             tokens_id, places_id = (item.id for item in architecture.inputs)
             is_causal = CausalityProof(converted, tokens_id).is_causal_at_places(places_id)
@@ -91,12 +105,22 @@ async def create_traced_project(
         test = _fit_budget(run, test, architecture, vocabulary)
         return write_test(run, test)
 
+    def prepare(file: OwnFile, signature: Signature, *arguments: Any) -> PreparedEvaluator:
+        if test.has_cache:
+            return _prepare_cached_test(model, traced, test, file, signature, *arguments)
+        return prepare_evaluator(file, signature, *arguments)
+
     def check_artefacts(artefacts: Artefacts) -> Sequence[Finding]:
         return list(check_in_sandbox(write_test(run, test), artefacts))
 
-    hooks: dict[str, Any] = {"fit_evaluator": fit_evaluator, "check_artefacts": check_artefacts}
+    hooks: dict[str, Any] = {
+        "fit_evaluator": fit_evaluator,
+        "prepare_evaluator": prepare,
+        "check_artefacts": check_artefacts,
+    }
     options = replace(adapt_options(options, run), call=select_logits, copy_check_rows=1, **hooks)
-    draft = await create_project(folder, model, None, write_test(run, test), options, network, connect)
+    first_file = write_test(run, _shorten(test) if options.after is None else test)
+    draft = await create_project(folder, model, None, first_file, options, network, connect)
     for name, content in write_tokenizer_files(run.codec.vocabulary, run.codec.settings).items():
         write_file(folder / name, content)
     about_test = describe_test(test, tomllib.loads((folder / TERMS).read_text(encoding="utf-8"))["rounds"])
@@ -128,8 +152,49 @@ def _choose_shape(run: TrialRun, vocabulary: int, max_length: int, prompts: int)
     return replace(test, shape=GraphShape(Budget(*test.budget).length - 1, places))  # no pass reads the last token
 
 
+def _shorten(test: LanguageTest) -> LanguageTest:
+    """Return a test with only a few passes, which show how the model is called. Long answers would take minutes."""
+    shape, budget = GraphShape(test.shape[0], test.shape[1], is_causal=True), Budget(*test.budget)
+    passes = max(TRACED_PASSES, shape.count_passes(shape.width)) if shape.places > 1 else TRACED_PASSES
+    return replace(test, shape=shape, budget=budget._replace(passes=min(passes, budget.passes)))
+
+
+def _allows_cache(architecture: Architecture) -> bool:
+    try:
+        derive_cached_graph(architecture)
+    except Invalid:
+        return False
+    return True
+
+
+def _prepare_cached_test(
+    model: Any,
+    converted: ConvertedModule,
+    test: LanguageTest,
+    file: OwnFile,
+    signature: Signature,
+    architecture: Architecture,
+    options: ContinuousOptions,
+    findings: list[Finding],
+) -> PreparedEvaluator:
+    """Like `prepare_evaluator`, with transformers' own `generate`, and the price of the tokens."""
+    graph, budget = derive_cached_graph(architecture), get_declared_budget(test)
+    decoder = TransformersDecoder(copy_for_evaluation(model))
+    prepared, texts = prepare_decoder_test(file, test, decoder, graph.vocabulary, options, findings)
+    if texts:
+        cached = open_project_decoder(architecture, converted.weights, converted.base, max_length=budget.length)
+        findings += compare_losses(cached, decoder, texts, WITHOUT_CACHE)
+    training = prepare_training(file, signature, None, rows=budget.batch)
+    findings += training.findings
+    wrapper = replace(prepared.wrapper, settings={**prepared.wrapper.settings, **training.settings})
+    size = replace(prepared.size, token_work=ROUNDS * compute_graph_work(graph, budget))
+    return replace(prepared, wrapper=wrapper, size=size, sample=training.sample)
+
+
 def _count_batch(test: LanguageTest, vocabulary: int) -> int:
-    """Return how many texts' logits fit into one call. Raises Invalid if none do."""
+    """Return how many texts fit into one call, which without a cache returns logits. Raises Invalid if none do."""
+    if test.has_cache:
+        return sizing.MAX_BATCH
     if not (texts := MAX_CALL_LOGITS // (test.shape[1] * vocabulary)):
         why = f"the logits of {test.shape[1]} tokens are too many for one call: shorten the answers"
         raise Invalid(Reason.TOO_EXPENSIVE, why)
@@ -137,8 +202,12 @@ def _count_batch(test: LanguageTest, vocabulary: int) -> int:
 
 
 def _fit_budget(run: TrialRun, test: LanguageTest, architecture: Architecture, vocabulary: int) -> LanguageTest:
+    graph, data_bytes = derive_cached_graph(architecture) if test.has_cache else None, len(write_test(run, test).data)
+
     def fits(candidate: LanguageTest) -> bool:
-        budget = get_declared_budget(candidate)
+        budget, price = get_declared_budget(candidate), architecture.price
+        if graph:
+            return ROUNDS * (compute_graph_work(graph, budget) + data_bytes * price.sent) <= price.max_work
         logits = budget.passes * budget.batch * candidate.shape[1] * vocabulary
         effort = Effort(budget.batch, ROUNDS, times=budget.passes)
         return logits <= MAX_ROUND_LOGITS and fits_budget(architecture, effort)

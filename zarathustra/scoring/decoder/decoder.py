@@ -4,7 +4,7 @@ A text's result depends only on its own tokens: not on the other texts, the batc
 """
 
 from collections.abc import Callable, Collection, Iterator, Sequence
-from typing import Any, TypeAlias
+from typing import Any, Protocol, TypeAlias
 
 import numpy as np
 from numpy.typing import NDArray
@@ -14,7 +14,7 @@ from zarathustra.core.reasons import Reason
 from zarathustra.exact import functions
 from zarathustra.formats.decoder.adapter import Adapter
 from zarathustra.scoring.decoder.base import Base
-from zarathustra.scoring.decoder.batches import Batch, Text, iter_batches
+from zarathustra.scoring.decoder.batches import Batch, Capacity, Text, iter_batches
 from zarathustra.scoring.decoder.kernels import NO_TOKEN, DecoderKernels, Integers
 from zarathustra.scoring.decoder.network import Network
 from zarathustra.scoring.float32.reference import Array
@@ -24,26 +24,38 @@ Mask: TypeAlias = Sequence[int] | NDArray[Any]
 Losses: TypeAlias = NDArray[np.float64]
 
 
-class Decoder:
-    """A base with an optional adapter, for texts of up to `max_length` tokens. Only one thread may use it.
+class ForwardPass(Protocol):
+    """A model with a key-value cache, whose rows are tokens. `Network` documents the members."""
+
+    capacity: Capacity
+    max_logit_rows: int
+
+    def set_slots(self, slots: Integers) -> None: ...
+
+    def run(self, tokens: Integers, positions: Integers, starts: Integers) -> None: ...
+
+    def choose_tokens(self, indices: NDArray[Any]) -> Integers: ...
+
+    def sum_exponentials(self, indices: NDArray[Any], tokens: Integers) -> Array: ...
+
+
+class BatchDecoder:
+    """Runs texts of up to `max_length` tokens through a model, in batches. Only one thread may use it.
 
     `on_progress` is called after each pass, with the number of tokens that it computed.
     """
 
-    @np.errstate(all="ignore")
     def __init__(
         self,
-        kernels: DecoderKernels[Any],
-        base: Base,
-        adapter: Adapter | None = None,
+        network: ForwardPass,
         *,
+        vocabulary: int,
         max_length: int,
         on_progress: Callable[[int], object] = lambda _: None,
     ) -> None:
-        base.config.validate_length(max_length)
-        self.config, self.max_length = base.config, max_length
-        self._network = Network(kernels, base, adapter, max_length)
-        self._max_rows, self._on_progress = kernels.max_rows, on_progress
+        self.vocabulary, self.max_length = vocabulary, max_length
+        self._network, self._on_progress = network, on_progress
+        self._max_rows = network.capacity.texts  # a step has one row for each text
 
     @np.errstate(all="ignore")
     def generate(
@@ -97,7 +109,7 @@ class Decoder:
         """Check a text, because the kernels trust every id and position."""
         if (length := len(text) + new_tokens) > self.max_length:
             raise Invalid(Reason.OVERSIZE, f"a text has {length} tokens, and the limit is {self.max_length}")
-        tokens, vocabulary = np.asarray(text), self.config.vocabulary
+        tokens, vocabulary = np.asarray(text), self.vocabulary
         is_integer = tokens.ndim == 1 and tokens.dtype.kind in "iu"
         if len(tokens) and not (is_integer and tokens.min() >= 0 and tokens.max() < vocabulary):
             raise Invalid(Reason.BAD_DATA, f"a token is not an id from 0 to {vocabulary - 1}")
@@ -128,7 +140,7 @@ class Decoder:
 
     def _compute_losses(self, batch: Batch, rows: Integers, targets: Integers) -> Losses:
         """Return the loss of each target after its row of the batch. A pair that texts share is computed once."""
-        vocabulary = self.config.vocabulary
+        vocabulary = self.vocabulary
         pairs, inverse = np.unique(rows.astype(np.int64) * vocabulary + targets, return_inverse=True)
         distinct_rows, distinct_targets = np.divmod(pairs, vocabulary)
         losses = np.empty(len(pairs))
@@ -153,6 +165,24 @@ class Decoder:
         """Divide rows evenly into parts whose logits fit into memory."""
         parts = -(-len(indices) // self._network.max_logit_rows)
         return np.array_split(indices, parts) if parts else []
+
+
+class Decoder(BatchDecoder):
+    """The decoder of a pinned base with an optional adapter."""
+
+    @np.errstate(all="ignore")
+    def __init__(
+        self,
+        kernels: DecoderKernels[Any],
+        base: Base,
+        adapter: Adapter | None = None,
+        *,
+        max_length: int,
+        on_progress: Callable[[int], object] = lambda _: None,
+    ) -> None:
+        base.config.validate_length(max_length)
+        self.config, network = base.config, Network(kernels, base, adapter, max_length)
+        super().__init__(network, vocabulary=base.config.vocabulary, max_length=max_length, on_progress=on_progress)
 
 
 def _compute_cross_entropies(sums: Array) -> Losses:

@@ -5,7 +5,7 @@ A decoder takes one call for a whole batch, and keeps its cache in the worker:
     GENERATE, tokens, lengths, each prompt's limit, stop tokens  →  new tokens, their lengths
     LOSS, tokens, lengths, mask                                  →  the loss of each token under the mask
 
-A traced graph takes one call for each pass: `width` tokens of each text and some places → the logits at those places.
+A traced graph without a cache takes one call for each pass: `width` tokens of each text and some places → their logits.
 """
 
 from collections.abc import Callable, Sequence
@@ -63,7 +63,7 @@ def split(values: NDArray[Any], lengths: Sequence[int] | NDArray[np.int64]) -> l
 
 @dataclass(frozen=True)
 class DecoderBackend:
-    """Calls the decoder of a pinned base."""
+    """Calls the decoder of a pinned base, or of a traced model with a cache."""
 
     call: Callable[..., Any]
 

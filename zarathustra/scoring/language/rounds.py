@@ -65,6 +65,7 @@ class LanguageTest:
     prompts: int = 0  # in a round of tasks
     reward_range: Sequence[float] = (0.0, 1.0)
     answer_format: str = "{}"  # turns an answer into a completion that the reward accepts
+    has_cache: bool = False  # whether operators run the traced model as a decoder
 
     @property
     def reward(self) -> Reward | None:
@@ -72,7 +73,10 @@ class LanguageTest:
 
     @property
     def graph(self) -> GraphShape | None:
-        return GraphShape(self.shape[0], self.shape[1], bool(self.shape[2])) if self.shape else None
+        """The shape of a traced model that takes whole passes, or None for a decoder."""
+        if self.has_cache or not self.shape:
+            return None
+        return GraphShape(self.shape[0], self.shape[1], bool(self.shape[2]))
 
     @property
     def has_own_evaluate(self) -> bool:

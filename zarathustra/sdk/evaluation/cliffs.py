@@ -21,6 +21,7 @@ from zarathustra.core.statistics.worst_half import get_batching
 from zarathustra.core.types import Micro
 from zarathustra.formats.evaluators.evaluator import MAX_SAMPLES
 from zarathustra.formats.measures import MAX_EXPONENT, ONE
+from zarathustra.formats.python_evaluator import find_token_budget
 from zarathustra.formats.score_scale import find_score_scale
 from zarathustra.scoring.owner_code.arrays import Array
 from zarathustra.sdk.evaluation.perturbed_baseline import PerturbedBaseline, is_small_enough
@@ -46,6 +47,8 @@ def check_cliffs(artefacts: Artefacts, terms: Terms, baseline: Micro) -> list[Fi
     runs the evaluator in this process, so only creation, which has the owner's own code, may call it.
     """
     if not (is_small_enough(artefacts) and terms.reward_rate and terms.fee):
+        return []
+    if find_token_budget(artefacts.evaluator, artefacts.spec.python_evaluator):  # its rewards and losses are bounded
         return []
     with closing(PerturbedBaseline(artefacts, terms.rounds)) as model:
         if (round_samples := model.count_samples()) is None:

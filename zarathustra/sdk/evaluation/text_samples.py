@@ -10,11 +10,11 @@ import numpy as np
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.reasons import Reason
 from zarathustra.formats.model_file import read_model
-from zarathustra.formats.python_evaluator import read_token_budget
+from zarathustra.formats.python_evaluator import find_token_budget
 from zarathustra.formats.text_tasks import LANGUAGE_TEST, TEXT_TEST
 from zarathustra.formats.versions import has_tokenizer
 from zarathustra.scoring.engines import build_graph
-from zarathustra.scoring.language.decoders import open_decoder
+from zarathustra.scoring.language.decoders import open_project_decoder
 from zarathustra.scoring.owner_code.answers import ModelCallHandler
 from zarathustra.scoring.owner_code.decoder_calls import DecoderCallHandler
 from zarathustra.scoring.owner_code.local import MESSAGE_CALLS, LocalEvaluator, Model
@@ -89,10 +89,10 @@ def sample_completions(artefacts: Artefacts, parameters: bytes, *, is_trusted: b
 
 def _load_model(artefacts: Artefacts, parameters: bytes) -> Model:
     architecture = artefacts.spec.fixed_architecture
-    if model := architecture.language:
-        budget = read_token_budget(artefacts.evaluator, artefacts.spec.python_evaluator)._replace(batch=SHOWN_SAMPLES)
-        decoder = open_decoder(model, parameters, max_length=budget.length)
-        return DecoderCallHandler(decoder, model.config.vocabulary, budget, rounds=SHOWN_SAMPLES).call
+    if budget := find_token_budget(artefacts.evaluator, artefacts.spec.python_evaluator):
+        decoder = open_project_decoder(architecture, parameters, artefacts.base, max_length=budget.length)
+        budget = budget._replace(batch=SHOWN_SAMPLES)
+        return DecoderCallHandler(decoder, decoder.vocabulary, budget, rounds=SHOWN_SAMPLES).call
     graph = build_graph(*read_model(architecture, parameters, artefacts.base))
     handler = ModelCallHandler(
         architecture, lambda samples, _: graph.run(samples), samples=SHOWN_SAMPLES * MESSAGE_CALLS

@@ -16,8 +16,10 @@ from zarathustra.authoring.language.tokenizer import describe_tokenizer
 from zarathustra.authoring.language.verifier import check_reward, fit_answer_format
 from zarathustra.converters.modules.configs import compare_with_record, record_configs
 from zarathustra.core.types import Seed
+from zarathustra.formats.python_evaluator import find_token_budget
 from zarathustra.scoring.language.rounds import LanguageTest
 from zarathustra.scoring.owner_code.randomness import build_philox
+from zarathustra.scoring.practice import OwnerJudge
 from zarathustra.sdk.evaluation.text_samples import sample_completions
 from zarathustra.sdk.hub_export.weights import convert_champion
 from zarathustra.sdk.projects.folder import load_artefacts
@@ -65,14 +67,21 @@ def model(kit, tokenizer):
     return kit.train(kit.build_model(tokenizer), tokenizer, rows, 60)
 
 
-@pytest.fixture(scope="module", params=["exact", "reward", "unproven"])
+@pytest.fixture(scope="module", params=["exact", "reward", "unproven", pytest.param("passes", marks=pytest.mark.slow)])
 def project(request, tmp_path_factory, model, tokenizer):
     root = tmp_path_factory.mktemp("text")
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr("zarathustra.sdk.evaluation.cliffs.is_small_enough", lambda _: False)  # saves its slow search
         if request.param == "unproven":
             patch.setattr("zarathustra.authoring.language.traced.CausalityProof.is_causal_at_places", lambda *_: False)
-        return root, create(root, model, tokenizer, TASKS + (REWARD if request.param == "reward" else ""))
+        if request.param == "passes":  # a mask that is added to the scores allows no cache
+            model = deepcopy(model)
+            model.set_attn_implementation("eager")
+        draft = create(root, model, tokenizer, TASKS + (REWARD if request.param in ("reward", "passes") else ""))
+    files = load_artefacts(root / "project")
+    has_cache = find_token_budget(files.evaluator, files.spec.python_evaluator) is not None
+    assert has_cache == (request.param == "reward")
+    return root, draft
 
 
 def test_each_round_has_the_score_of_generate(kit, project, model, tokenizer):
@@ -106,6 +115,18 @@ def test_contributor_gets_rows_of_text_and_sees_completions(kit, project, model,
     samples = sample_completions(files, files.parameters, is_trusted=False)
     assert len(samples) == 3
     assert all(sample.completion == kit.generate(model, tokenizer, sample.prompt, NEW_TOKENS) for sample in samples)
+
+
+@pytest.mark.parametrize("project", ["reward"], indirect=True)
+def test_pulled_script_measures_the_modules_current_weights_with_the_cache(project):
+    folder = project[0] / "project"
+    files, module = load_artefacts(folder), zarathustra.load_module(folder)
+    judge = OwnerJudge(module, files.evaluator, files.data)
+    before = judge.measure()
+    judge.compute_loss().backward()
+    assert all(weight.grad is not None for weight in module.parameters())
+    module.load_state_dict({name: 0 * weight for name, weight in module.state_dict().items()})
+    assert judge.measure() > before
 
 
 def test_export_says_how_to_generate(project):
@@ -144,7 +165,7 @@ def test_reward_may_parse_the_text_and_take_only_its_own_keywords(tmp_path, mode
     source = (
         f"{TASKS}import json\ndef reward(prompts, completions, completion_ids, answer, size):\n    return {reward}\n"
     )
-    with pytest.raises(zarathustra.Invalid, match=r"goal of 0\.01 is no better than your module's score.*higher goal$"):
+    with pytest.raises(zarathustra.Invalid, match=r"goal of 0\.01 is no better than your module's score.*higher goal"):
         create(tmp_path, model, tokenizer, source, goal=0.01)
 
 

@@ -2,12 +2,14 @@
 
 The file's tensors decide which projections are adapted. `target_modules` and the like can be regular expressions, which
 operators must not run, so `unpack_adapter` writes them again from the tensors. peft then computes what was scored.
+So can the keys of `rank_pattern` and `alpha_pattern`, which `pack_adapter` replaces with the modules that they match.
 """
 
 import json
 import math
-from collections.abc import Mapping
-from dataclasses import dataclass
+import re
+from collections.abc import Collection, Mapping
+from dataclasses import dataclass, field
 from pathlib import PurePosixPath, PureWindowsPath
 from typing import Any, Final
 
@@ -16,7 +18,7 @@ from numpy.typing import NDArray
 
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
-from zarathustra.formats.decoder.config import MAX_CONFIG_BYTES, DecoderConfig
+from zarathustra.formats.decoder.config import DecoderConfig
 from zarathustra.formats.float_types import DTYPES, upcast_to_float32
 from zarathustra.formats.strict_json import encode_document, parse_object
 from zarathustra.formats.tensor_file import (
@@ -32,9 +34,18 @@ from zarathustra.formats.tensor_file import (
 CONFIG_FILE: Final = "adapter_config.json"
 TENSORS_FILE: Final = "adapter_model.safetensors"
 CONFIG_KEY: Final = "adapter_config"  # in the packed file's metadata
+MAX_SETTINGS_BYTES: Final = 2**18  # enough to name a rank and an alpha for each projection of 128 layers
+PATTERNS: Final = {"r": "rank_pattern", "lora_alpha": "alpha_pattern"}  # each overrides its setting for some modules
 
 # Any other setting must be off (null, false or empty), so a feature that peft adds later is refused too.
-_READ_SETTINGS: Final = ("peft_type", "r", "lora_alpha", "use_rslora", "base_model_name_or_path", "revision")
+_READ_SETTINGS: Final = (
+    "peft_type",
+    "use_rslora",
+    "base_model_name_or_path",
+    "revision",
+    *PATTERNS,
+    *PATTERNS.values(),
+)
 _IGNORED_SETTINGS: Final = (
     *("target_modules", "exclude_modules", "layers_to_transform", "layers_pattern"),
     *("lora_dropout", "inference_mode", "peft_version", "auto_mapping", "eva_config", "runtime_config"),
@@ -67,24 +78,36 @@ class Lora:
 
 @dataclass(frozen=True)
 class Adapter:
-    """A parsed adapter. `modules` has names such as `model.layers.0.self_attn.q_proj`."""
+    """A parsed adapter. `modules` has names such as `model.layers.0.self_attn.q_proj`.
+
+    `rank` and `alpha` are the defaults. A module's own rank is that of its factors, and `alphas` has any other alpha.
+    """
 
     rank: int
     alpha: float
     is_rank_stabilized: bool
     modules: Mapping[str, Lora]
+    alphas: Mapping[str, float] = field(default_factory=dict)
 
     @property
-    def scale(self) -> float:
-        return self.alpha / (math.sqrt(self.rank) if self.is_rank_stabilized else self.rank)
+    def ranks(self) -> dict[str, int]:
+        return {module: len(lora.a) for module, lora in self.modules.items()}
+
+    def get_scale(self, module: str) -> float:
+        rank = len(self.modules[module].a)
+        return self.alphas.get(module, self.alpha) / (math.sqrt(rank) if self.is_rank_stabilized else rank)
 
 
 def pack_adapter(config_file: bytes, tensors_file: bytes) -> bytes:
     """Join the two files of a peft folder. Only `parse_adapter` checks the result. Raises Invalid if one is malformed.
 
     If the base was loaded from a local folder, its path is dropped: it names no repository, and may be private.
+    This runs the config's regular expressions, so only the adapter's own author may call it.
     """
-    settings = parse_object(config_file, max_bytes=MAX_CONFIG_BYTES)
+    settings = parse_object(config_file, max_bytes=MAX_SETTINGS_BYTES)
+    for name in PATTERNS.values():
+        if isinstance(pattern := settings.get(name), dict) and pattern:
+            settings[name] = _resolve_pattern(name, pattern, find_shapes(tensors_file))
     if _is_local_path(str(settings.get("base_model_name_or_path"))):
         settings["base_model_name_or_path"] = None
     return add_metadata(tensors_file, {CONFIG_KEY: json.dumps(settings, separators=(",", ":"), sort_keys=True)})
@@ -102,6 +125,8 @@ def unpack_adapter(raw: bytes, rules: AdapterRules) -> dict[str, bytes]:
         "revision": rules.revision or None,
         "r": adapter.rank,
         "lora_alpha": adapter.alpha,
+        "rank_pattern": {module: rank for module, rank in adapter.ranks.items() if rank != adapter.rank},
+        "alpha_pattern": dict(adapter.alphas),
         "use_rslora": adapter.is_rank_stabilized,
         "target_modules": sorted(projections if is_in_every_layer else adapter.modules),
     }
@@ -113,15 +138,21 @@ def parse_adapter(raw: bytes, rules: AdapterRules) -> Adapter:
     metadata = read_metadata(raw)
     if CONFIG_KEY not in metadata:
         raise _refuse(Reason.BAD_HEADER, f"lacks its {CONFIG_FILE}: submit the whole folder that peft saved")
-    settings: dict[str, Any] = parse_object(metadata[CONFIG_KEY].encode(), max_bytes=MAX_CONFIG_BYTES)
+    settings: dict[str, Any] = parse_object(metadata[CONFIG_KEY].encode(), max_bytes=MAX_SETTINGS_BYTES)
     _validate_features(settings)
     _validate_base(settings, rules)
     rank, alpha = settings.get("r", 8), settings.get("lora_alpha", 8)  # peft's defaults
-    if type(rank) is not int or not 1 <= rank <= rules.max_rank:
-        raise _refuse(Reason.BAD_ARGUMENT, f"has {_show('r', rank)}, but the project allows 1 to {rules.max_rank}")
-    if type(alpha) not in (int, float):
-        raise _refuse(Reason.BAD_ARGUMENT, f"has {_show('lora_alpha', alpha)}, which is not a number")
-    return Adapter(rank, alpha, bool(settings.get("use_rslora")), _read_modules(raw, rules.config, rank))
+    sizes = _find_modules(raw, rules.config)
+    ranks, alphas = (_read_pattern(settings, name, sizes) for name in PATTERNS.values())
+    if type(rank) is not int or rank < 1 or len(ranks) < len(sizes):  # an unused default may exceed the limit
+        _validate_rank("r", rank, rules)
+    _validate_alpha("lora_alpha", alpha)
+    for module, own_rank in ranks.items():
+        _validate_rank(f"rank_pattern[{module}]", own_rank, rules)
+    for module, own_alpha in alphas.items():
+        _validate_alpha(f"alpha_pattern[{module}]", own_alpha)
+    modules = _read_modules(raw, sizes, dict.fromkeys(sizes, rank) | ranks)
+    return Adapter(rank, alpha, bool(settings.get("use_rslora")), modules, alphas)
 
 
 def count_adapter_weights(config: DecoderConfig, rank: int) -> int:
@@ -136,6 +167,39 @@ def compute_max_adapter_bytes(config: DecoderConfig, rank: int) -> int:
 
 def _is_local_path(name: str) -> bool:
     return name.startswith((".", "~")) or PurePosixPath(name).is_absolute() or PureWindowsPath(name).is_absolute()
+
+
+def _resolve_pattern(name: str, pattern: Mapping[str, object], tensors: Collection[str]) -> dict[str, object]:
+    """Return a pattern's value for each module that it matches. As in peft, the first key that matches decides."""
+    try:
+        matchers = [(re.compile(rf"(.*\.)?({key})$"), value) for key, value in pattern.items()]
+    except re.error as error:
+        raise _refuse(Reason.BAD_ARGUMENT, f"has {_show(name, pattern)}, with a bad expression: {error}") from error
+    resolved: dict[str, object] = {}
+    for tensor in tensors:
+        module = tensor.removeprefix("base_model.model.").rpartition(".lora_")[0]
+        for matcher, value in matchers:
+            if matcher.match(module):
+                resolved.setdefault(module, value)
+    return resolved
+
+
+def _read_pattern(settings: Mapping[str, Any], name: str, modules: Collection[str]) -> dict[str, Any]:
+    pattern = settings.get(name) or {}
+    if not isinstance(pattern, dict) or not all(key in modules for key in pattern):
+        why = f"has {_show(name, pattern)}, whose keys are not its modules: submit the whole folder that peft saved"
+        raise _refuse(Reason.BAD_ARGUMENT, why)
+    return pattern
+
+
+def _validate_rank(name: str, rank: object, rules: AdapterRules) -> None:
+    if type(rank) is not int or not 1 <= rank <= rules.max_rank:
+        raise _refuse(Reason.BAD_ARGUMENT, f"has {_show(name, rank)}, but the project allows 1 to {rules.max_rank}")
+
+
+def _validate_alpha(name: str, alpha: object) -> None:
+    if type(alpha) not in (int, float):
+        raise _refuse(Reason.BAD_ARGUMENT, f"has {_show(name, alpha)}, which is not a number")
 
 
 def _validate_features(settings: Mapping[str, Any]) -> None:
@@ -153,21 +217,25 @@ def _validate_base(settings: Mapping[str, Any], rules: AdapterRules) -> None:
             raise _refuse(Reason.BAD_ARGUMENT, f"has {_show(name, settings[name])}, but the project's is {expected}")
 
 
-def _read_modules(raw: bytes, config: DecoderConfig, rank: int) -> dict[str, Lora]:
-    found = find_shapes(raw).keys()
-    modules: list[str] = []
-    expected: dict[str, Shape] = {}
+def _find_modules(raw: bytes, config: DecoderConfig) -> dict[str, tuple[int, int]]:
+    """Return the outputs and inputs of each projection that has a factor in the file."""
+    found, modules = find_shapes(raw).keys(), {}
     for layer in range(config.layers):
-        for projection, (outputs, inputs) in config.projections.items():
-            module = f"model.layers.{layer}.{projection}"
-            shapes = dict(zip(_name_factors(module), ((rank, inputs), (outputs, rank)), strict=True))
-            if not found.isdisjoint(shapes):
-                modules.append(module)
-                expected |= shapes
-    if unknown := found - expected.keys():
+        for projection, sizes in config.projections.items():
+            if not found.isdisjoint(_name_factors(module := f"model.layers.{layer}.{projection}")):
+                modules[module] = sizes
+    if unknown := found - {name for module in modules for name in _name_factors(module)}:
         raise _refuse(Reason.BAD_SHAPE, f"has {min(unknown)[:128]}, which is no LoRA factor of the base's projections")
     if not modules:
         raise _refuse(Reason.BAD_SHAPE, "has no tensors")
+    return modules
+
+
+def _read_modules(raw: bytes, modules: Mapping[str, tuple[int, int]], ranks: Mapping[str, int]) -> dict[str, Lora]:
+    expected: dict[str, Shape] = {}
+    for module, (outputs, inputs) in modules.items():
+        first, second = _name_factors(module)
+        expected |= {first: (ranks[module], inputs), second: (outputs, ranks[module])}
     tensors = {name: _to_finite(name, stored) for name, stored in read_tensors(raw, expected, DTYPES).items()}
     return {module: Lora(*(tensors[name] for name in _name_factors(module))) for module in modules}
 

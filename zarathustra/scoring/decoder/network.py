@@ -24,10 +24,11 @@ POSITIONS_PER_SLOT: Final = 16  # texts that share more than this gain little fr
 
 @dataclass(frozen=True)
 class _Update:
-    """A stack's LoRA: all its A factors as one matrix, and each scaled B factor with the columns that it adds to."""
+    """A stack's LoRA: all its A factors as one matrix, and each scaled B factor with the columns in and out."""
 
     a: Any
-    b: list[tuple[Any, slice]]
+    ranks: int  # their sum
+    b: list[tuple[Any, slice, slice]]
 
 
 class Network:
@@ -43,7 +44,7 @@ class Network:
         self._matrices = {name: kernels.load_matrix(matrix) for name, matrix in base.matrices.items()}
         self._norms = {name: self._upload(weight) for name, weight in base.norms.items()}
         self._cosines, self._sines = map(self._upload, compute_rotary_tables(base.config, max_length))
-        self._rank = adapter.rank if adapter else 1
+        self._rank = max(adapter.ranks.values()) if adapter else 1
         self._updates = self._load_updates(adapter) if adapter else {}
         self._passes: dict[int, Call] = {}
         self._allocate_cache(max_length)
@@ -130,11 +131,10 @@ class Network:
     def _bind_projection(self, name: str, x: Array, y: Array) -> list[Call]:
         calls = [self._kernels.bind_product(x, self._matrices[name], y)]
         if update := self._updates.get(name):
-            reduced = self._reduced[: len(x), : len(update.b) * self._rank]
+            reduced = self._reduced[: len(x), : update.ranks]
             calls.append(self._kernels.bind_product(x, update.a, reduced))
-            for number, (b, columns) in enumerate(update.b):
-                own = reduced[:, number * self._rank : (number + 1) * self._rank]
-                calls.append(self._kernels.bind_product(own, b, y[:, columns], accumulate=True))
+            for b, own, columns in update.b:
+                calls.append(self._kernels.bind_product(reduced[:, own], b, y[:, columns], accumulate=True))
         return calls
 
     def _load_updates(self, adapter: Adapter) -> dict[str, _Update]:
@@ -143,21 +143,21 @@ class Network:
             for name, projections in STACKS.items():
                 loras, start = {}, 0
                 for projection in projections:
-                    if lora := adapter.modules.get(f"{layer}.{projection}"):
-                        loras[start] = lora
+                    if lora := adapter.modules.get(module := f"{layer}.{projection}"):
+                        loras[start] = Lora(lora.a, lora.b * np.float32(adapter.get_scale(module)))
                     start += shapes[projection][0]
                 if loras:
-                    updates[f"{layer}.{name}"] = self._load_update(loras, adapter.scale)
+                    updates[f"{layer}.{name}"] = self._load_update(loras)
         return updates
 
-    def _load_update(self, loras: Mapping[int, Lora], scale: float) -> _Update:
-        """Load the LoRAs of a stack, given by their first columns."""
+    def _load_update(self, loras: Mapping[int, Lora]) -> _Update:
+        """Load the scaled LoRAs of a stack, given by their first columns."""
         a = self._load_matrix(np.concatenate([lora.a for lora in loras.values()]))
-        b = [
-            (self._load_matrix(lora.b * np.float32(scale)), slice(start, start + len(lora.b)))
-            for start, lora in loras.items()
-        ]
-        return _Update(a, b)
+        b, ranks = [], 0
+        for start, lora in loras.items():
+            b.append((self._load_matrix(lora.b), slice(ranks, ranks + len(lora.a)), slice(start, start + len(lora.b))))
+            ranks += len(lora.a)
+        return _Update(a, ranks, b)
 
     def _load_matrix(self, weight: Array) -> Any:
         return self._kernels.load_matrix(Matrix(pack_panels(weight), len(weight)))

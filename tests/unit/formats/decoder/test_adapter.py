@@ -18,6 +18,7 @@ from tests.kit.scoring.decoders import (
 from zarathustra.core.errors import Invalid
 from zarathustra.formats.decoder.adapter import (
     CONFIG_FILE,
+    CONFIG_KEY,
     TENSORS_FILE,
     compute_max_adapter_bytes,
     count_adapter_weights,
@@ -26,10 +27,12 @@ from zarathustra.formats.decoder.adapter import (
     unpack_adapter,
 )
 from zarathustra.formats.decoder.config import read_config
+from zarathustra.formats.tensor_file import add_metadata
 
 CONFIG = read_config({"model_type": "llama", **SIZES})
 RULES = build_rules(CONFIG)
 QUERY = "base_model.model.model.layers.0.self_attn.q_proj"
+VALUE = "model.layers.1.self_attn.v_proj"
 
 
 def parse(**changes):
@@ -37,8 +40,46 @@ def parse(**changes):
 
 
 def test_scale_is_alpha_over_the_rank_or_its_root():
-    assert parse(r=16, lora_alpha=8).scale == 0.5
-    assert parse(r=16, lora_alpha=8, use_rslora=True).scale == 2
+    assert parse(r=16, lora_alpha=8).get_scale(VALUE) == 0.5
+    assert parse(r=16, lora_alpha=8, use_rslora=True).get_scale(VALUE) == 2
+
+
+def test_first_matching_key_of_a_pattern_gives_a_module_its_rank_or_alpha():
+    settings, tensors = draw_lora(CONFIG, target_modules=["q_proj", "v_proj"])
+    tensors |= draw_lora(CONFIG, target_modules=["v_proj"], r=2)[1]
+    patterns = {
+        "rank_pattern": {"v_proj": 2, "proj": 1},
+        "alpha_pattern": {r"^model\.layers\.1\..*": 1, "0.*v_proj": 3},
+    }
+    patterns["alpha_pattern"][".*v_proj"] = 100
+    raw = pack(settings | patterns, tensors)
+    files = unpack_adapter(raw, RULES)
+
+    for packed in (raw, pack_adapter(files[CONFIG_FILE], files[TENSORS_FILE])):
+        adapter = parse_adapter(packed, RULES)
+        assert list(map(adapter.get_scale, adapter.modules)) == [8 / 4, 3 / 2, 1 / 4, 1 / 2]
+    assert json.loads(files[CONFIG_FILE])["rank_pattern"] == {VALUE.replace("1", "0"): 2, VALUE: 2}
+
+
+def test_only_the_ranks_in_use_must_be_within_the_limit():
+    settings, tensors = draw_lora(CONFIG, target_modules=["v_proj"])
+
+    assert parse_adapter(pack(settings | {"r": 1000, "rank_pattern": {"v_proj": 4}}, tensors), RULES).ranks[VALUE] == 4
+    with pytest.raises(Invalid, match=rf"rank_pattern\[.*v_proj\] = {MAX_RANK + 1}, but the project allows"):
+        parse(rank_pattern={"v_proj": MAX_RANK + 1})
+    with pytest.raises(Invalid, match=r"alpha_pattern\[.*v_proj\] = '2', which is not a number"):
+        parse(alpha_pattern={"v_proj": "2"})
+    with pytest.raises(Invalid, match="different shape"):
+        parse(rank_pattern={"v_proj": 2})
+
+
+@pytest.mark.parametrize("name", ["rank_pattern", "alpha_pattern"])
+def test_operator_runs_no_expression_of_a_pattern(name):
+    settings, tensors = draw_lora(CONFIG)
+    unresolved = add_metadata(encode_tensors(tensors), {CONFIG_KEY: json.dumps(settings | {name: {".*": 4}})})
+
+    with pytest.raises(Invalid, match=f"{name} = .*whose keys are not its modules"):
+        parse_adapter(unresolved, RULES)
 
 
 @pytest.mark.parametrize(("dtype", "error"), [("F32", 0), ("F16", 1e-4), ("BF16", 1e-3)])
@@ -63,8 +104,8 @@ def test_factors_may_have_16_or_32_bits(dtype, error):
         ("lora_bias", True),
         ("fan_in_fan_out", True),
         ("modules_to_save", ["lm_head"]),
-        ("rank_pattern", {"q_proj": 2}),
-        ("alpha_pattern", {"q_proj": 2}),
+        ("rank_pattern", {"(": 2}),
+        ("alpha_pattern", ["q_proj"]),
         ("init_lora_weights", "pissa"),
         ("layer_replication", [[0, 2], [1, 2]]),
         ("alora_invocation_tokens", [0]),
@@ -129,7 +170,7 @@ def test_unpacked_config_names_the_base_and_the_scored_modules_whatever_was_subm
     assert (unpacked["base_model_name_or_path"], unpacked["revision"]) == (REPOSITORY, REVISION)
     assert unpacked["target_modules"] == targets
     assert "auto_mapping" not in unpacked
-    assert parse_adapter(pack_adapter(files[CONFIG_FILE], files[TENSORS_FILE]), RULES).scale == 4
+    assert parse_adapter(pack_adapter(files[CONFIG_FILE], files[TENSORS_FILE]), RULES).get_scale(VALUE) == 4
 
 
 def test_largest_adapter_fits_the_size_limit():

@@ -16,6 +16,7 @@ from tests.kit.scoring.decoders import (
 )
 from tools.models import MODELS as PINNED
 from zarathustra.core.errors import Invalid
+from zarathustra.files.lora import pack_any_adapter
 from zarathustra.formats.decoder.adapter import (
     CONFIG_FILE,
     TENSORS_FILE,
@@ -24,6 +25,7 @@ from zarathustra.formats.decoder.adapter import (
     parse_adapter,
     unpack_adapter,
 )
+from zarathustra.formats.decoder.config import parse_config
 from zarathustra.scoring.decoder.base import open_base, prepare_weights
 
 pytestmark = pytest.mark.usefixtures("model_packages")
@@ -75,8 +77,15 @@ def test_transformers_still_computes_the_recorded_results(name):
     [
         {"target_modules": "all-linear", "use_rslora": True, "lora_dropout": 0.1},
         {"target_modules": r".*\.1\..*(k|down)_proj", "r": 3, "init_lora_weights": "gaussian"},
+        {
+            "target_modules": "all-linear",
+            "use_rslora": True,
+            "r": 3,
+            "rank_pattern": {"k_proj": 1, r"^model\.layers\.1\.mlp\..*": 8, "up_proj": 5},
+            "alpha_pattern": {"v_proj": 40, r"0\..*": 2.5},
+        },
     ],
-    ids=["all", "pattern"],
+    ids=["all", "pattern", "ranks"],
 )
 def test_saved_and_exported_adapters_score_as_in_peft(tmp_path, name, options):
     packed = save_with_peft(write_checkpoint(tmp_path / "source", *MODELS[name][:2]), tmp_path, **options)
@@ -84,6 +93,22 @@ def test_saved_and_exported_adapters_score_as_in_peft(tmp_path, name, options):
 
     for folder in ("saved", "exported"):
         assert_close(run_decoder(decoder, texts), run_transformers(tmp_path, texts, folder), 5e-5)
+
+
+def test_model_in_memory_keeps_the_order_of_its_patterns(tmp_path):
+    import peft
+    import transformers
+
+    base = transformers.AutoModelForCausalLM.from_pretrained(write_checkpoint(tmp_path, *MODELS["llama"][:2]))
+    config = peft.LoraConfig(target_modules="all-linear", alpha_pattern={"v_proj": 40, ".*": 2})  # saved the other way
+    model = peft.get_peft_model(base, config)
+    rules = AdapterRules(parse_config((tmp_path / "config.json").read_bytes()), "", "", max_rank=8)
+
+    adapter = parse_adapter(pack_any_adapter(model), rules)
+
+    scales = {module: base.get_submodule(module).scaling["default"] for module in adapter.modules}
+    assert {module: adapter.get_scale(module) for module in adapter.modules} == scales
+    assert set(scales.values()) == {5, 0.25}
 
 
 @pytest.mark.parametrize(("name", "value"), [("use_dora", True), ("init_lora_weights", "pissa")])

@@ -25,6 +25,7 @@ from zarathustra.formats.versions import find_level, has_goal
 from zarathustra.scoring.holdout import validate_baseline
 from zarathustra.scoring.jobs import ScoringJob
 from zarathustra.scoring.provenance import digest_losses
+from zarathustra.telemetry.status_line import expect_passes
 from zarathustra.wire.evaluator import EvaluateRequest, EvaluateResult
 
 Score = Callable[[ScoringJob], Awaitable[ModelRun]]
@@ -39,6 +40,7 @@ async def evaluate(score: Score, request: EvaluateRequest, engine: str) -> Evalu
     """
     require_known_format(request.evaluator, request.architecture)
     champion_job, challenger_job = build_jobs(request)
+    expect_passes(1 if challenger_job == champion_job else 2)
     try:
         champion = await score(champion_job)
         if champion.is_jackknife:

@@ -16,6 +16,7 @@ WIDTH: Final = 79  # a longer line would wrap, and could not be overwritten
 REDRAW_SECONDS: Final = 0.25
 PLAIN_SECONDS: Final = 5.0
 PLAIN_SHARE: Final = 0.1  # of the elapsed time; so an hour's work prints dozens of plain lines instead of hundreds
+MIN_SECONDS_LEFT: Final = 10  # a shorter wait needs no estimate
 
 
 class StatusLine:
@@ -27,8 +28,7 @@ class StatusLine:
         self._started = now()
         self._next_plain_line = self._started
         self._has_shown_detail = False
-        self._step, self._detail = step, ""
-        self._passes = 0
+        self.set_step(step)
 
     @property
     def step(self) -> str:
@@ -36,14 +36,25 @@ class StatusLine:
 
     def set_step(self, step: str) -> None:
         self._step, self._detail = step, ""
-        self._passes = 0
+        self._passes = self._last_pass = 0
+        self._first_round_ended, self._round_seconds = self._started, 0.0
+
+    def expect_passes(self, count: int) -> None:
+        self._last_pass = self._passes + count
 
     def set_rounds(self, done: int, total: int) -> None:
-        """Show the round, and the pass if the step has started its count again, as for a second model."""
-        if done == 1:
+        """Show the time left, the round, and the pass if the count has started again, as for a second model."""
+        if done == 1:  # this round also loads the model, so its time says little about the others
             self._passes += 1
-        rounds = f"round {done} of {total}"
-        self.set_detail(f"pass {self._passes}, {rounds}" if self._passes > 1 else rounds)
+            self._first_round_ended = self._now()
+        else:
+            self._round_seconds = (self._now() - self._first_round_ended) / (done - 1)
+        later_passes = max(0, self._last_pass - self._passes)
+        seconds_left = self._round_seconds * (total - done + later_passes * total)
+        parts = [_format_time_left(seconds_left)] if seconds_left >= MIN_SECONDS_LEFT else []
+        if self._passes > 1:
+            parts.append(f"pass {self._passes}")
+        self.set_detail(", ".join([*parts, f"round {done} of {total}"]))
 
     def set_detail(self, detail: str) -> None:
         self._detail = detail
@@ -66,6 +77,10 @@ class StatusLine:
     def clear(self) -> None:
         with suppress(OSError, ValueError):
             overwrite_line(self._stream, "")
+
+
+def _format_time_left(seconds: float) -> str:
+    return f"about {round(seconds, -1):.0f} s left" if seconds < 115 else f"about {seconds / 60:.0f} min left"
 
 
 _ACTIVE: Final = ContextVar[StatusLine | None]("status_line", default=None)
@@ -120,6 +135,12 @@ def report_step(step: str) -> None:
     """Name the step that begins, such as "converting the module"."""
     if line := _ACTIVE.get():
         line.set_step(step)
+
+
+def expect_passes(count: int) -> None:
+    """Announce that the current step will count its rounds this many more times, which the time left then includes."""
+    if line := _ACTIVE.get():
+        line.expect_passes(count)
 
 
 def report_rounds(done: int, total: int) -> None:

@@ -74,3 +74,15 @@ def test_count_that_starts_again_within_a_step_names_its_pass():
     line.draw()
     shown = [text.partition(" (")[0] for text in stream.getvalue().splitlines()]
     assert shown == ["scoring: round 1 of 2", "scoring: pass 2, round 2 of 2", "checking: round 1 of 2"]
+
+
+def test_time_left_covers_the_announced_passes():
+    stream, clock = io.StringIO(), [0.0]
+    line = StatusLine(stream, "scoring", lambda: clock[0])
+    line.expect_passes(2)
+    for done in (1, 2, 3, 4, 1, 2, 3, 4):
+        clock[0] += 600 if done == 1 else 30  # the first round loads the model
+        line.set_rounds(done, 4)
+        line.draw()
+    shown = [text.partition(" (")[0].removeprefix("scoring: ") for text in stream.getvalue().splitlines()]
+    assert shown[:3] == ["round 1 of 4", "about 2 min left, round 3 of 4", "about 90 s left, pass 2, round 1 of 4"]

@@ -1,7 +1,7 @@
 """The evaluator service's HTTP handlers, which take encoded artefacts and return integer scores."""
 
 import asyncio
-from collections.abc import Awaitable, Callable, Coroutine, Sequence
+from collections.abc import Awaitable, Callable, Coroutine
 from typing import Any
 
 from aiohttp import web
@@ -64,13 +64,13 @@ def build_evaluate_handler(
     return on_evaluate
 
 
-def build_engines_handler(engines: Sequence[str]) -> Handler:
-    """Return the handler of GET /engines: the engines whose projects this service evaluates, separated by spaces."""
+def build_text_handler(text: str) -> Handler:
+    """Return a handler that always responds with this text, such as one of the service's settings."""
 
-    async def on_engines(_: web.Request) -> web.Response:
-        return web.Response(text=" ".join(engines))
+    async def on_request(_: web.Request) -> web.Response:
+        return web.Response(text=text)
 
-    return on_engines
+    return on_request
 
 
 async def respond(request: web.Request, work: Coroutine[Any, Any, web.Response]) -> web.Response:

@@ -14,7 +14,7 @@ from aiohttp import web
 
 from services.evaluator.base_watch import BaseWatch
 from services.evaluator.evaluation_queue import Evaluate, EvaluationQueue
-from services.evaluator.handlers import build_cache_routes, build_engines_handler, build_evaluate_handler
+from services.evaluator.handlers import build_cache_routes, build_evaluate_handler, build_text_handler
 from services.evaluator.lending import Lender, Replica
 from services.evaluator.peers import Peers
 from services.evaluator.settings import Settings
@@ -79,7 +79,8 @@ async def start(settings: Settings, runtime: Runtime, *, scorer_class: type[Scor
         routes = [
             web.post("/evaluate", build_evaluate_handler(queue, peers.forward)),
             *build_cache_routes(queue, peers.forward),
-            web.get("/engines", build_engines_handler(engines)),
+            web.get("/engines", build_text_handler(" ".join(engines))),
+            web.get("/max-tflop", build_text_handler(str(settings.max_tflop))),
             web.get("/bases", bases.on_request),
         ]
         jobs: dict[str, Callable[[], Awaitable[None]]] = {"worker": lambda: keep_workers_running(scorers, runtime)}

@@ -112,6 +112,10 @@ class EvaluatorClient:
         """Return the names of the base models that the service can use. Raises Retry(EVALUATOR_UNREACHABLE)."""
         return frozenset((await self._get("/bases")).decode().split())
 
+    async def fetch_max_tflop(self) -> int:
+        """Return the most work that the service spends on one adapter. Raises Retry(EVALUATOR_UNREACHABLE)."""
+        return int(await self._get("/max-tflop"))
+
     async def _get(self, path: str) -> bytes:
         try:
             response = await self._http.request("GET", self._base + path, max_bytes=MAX_RESULT_BYTES)

@@ -419,9 +419,12 @@ async def check_bases(setup: Setup) -> str:
     if not needed:
         return "none needed"
     async with EvaluatorClient(setup.evaluator_url, timeout_seconds=BASES_SECONDS) as evaluator:
-        ready = await evaluator.fetch_bases()
+        ready, max_tflop = await evaluator.fetch_bases(), await evaluator.fetch_max_tflop()
     if missing := [name for name in needed if name not in ready]:
         raise Invalid(Reason.BASE_UNAVAILABLE, f"the evaluator lacks {' and '.join(missing)}, or has a damaged copy")
+    if max_tflop < (wanted := setup.network.max_tflop):
+        why = f"the evaluator's MAX_TFLOP is {max_tflop:,}, so it would abstain on the network's larger projects"
+        raise Invalid(Reason.TOO_LARGE, f"{why}: set MAX_TFLOP={wanted}, and restart it")
     return ", ".join(name.partition("@")[0] for name in needed)
 
 
@@ -501,7 +504,9 @@ CHECKS: Final = (
     Check(
         "evaluator", check_evaluator, "Start or reconfigure the evaluator service, or pass its address in --evaluator."
     ),
-    Check("bases", check_bases, "See docs/guides/runbooks.md#basemissing.", (Reason.BASE_UNAVAILABLE,)),
+    Check(
+        "bases", check_bases, "See docs/guides/runbooks.md#basemissing.", (Reason.BASE_UNAVAILABLE, Reason.TOO_LARGE)
+    ),
     Check("formats", check_formats, "Set it for the performer and for this command, once all operators have upgraded."),
     Check("disk", check_disk, "Free some space, or move the folder."),
     Check("services", check_services, "If a problem has a code, `zarathustra reason CODE` explains it."),

@@ -96,6 +96,11 @@ class ProjectSpec:
         return self.has_own_module or self.pinned_model is not None
 
     @property
+    def public_rows_name(self) -> str:
+        """The words for the rows on which a competition's models are scored until its test set is released."""
+        return "validation chats" if self.pinned_model else "training rows"
+
+    @property
     def pinned_base(self) -> PinnedBase | None:
         return self.pinned_model.base if self.pinned_model else None
 

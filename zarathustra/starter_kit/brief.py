@@ -498,7 +498,8 @@ def _describe_best_model(brief: Brief) -> dict[str, str]:
     if brief.has_winner:
         return {"winner": f"{brief.champion_score} on the test set"}
     if prize is None or prize.baseline is None:
-        return {"baseline": f"{brief.champion_score} on training rows, not on the test set"}
+        rows = "validation chats" if brief.base_model else "training rows"
+        return {"baseline": f"{brief.champion_score} on {rows}, not on the test set"}
     source = "on the test set" if prize.is_measured else "by the host's estimate"
     return {"baseline": f"{prize.measure.format_score(prize.baseline)} {source}"}
 

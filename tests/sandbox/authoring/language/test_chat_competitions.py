@@ -15,7 +15,9 @@ import zarathustra
 from tests.kit.bases import write_tiny_base
 from tests.kit.chats import build_chats, write_lines
 from zarathustra.authoring.language.base import TransformersDecoder
+from zarathustra.cli.contributor.dry_run import describe_trial
 from zarathustra.core.errors import Invalid, Retry
+from zarathustra.core.outcomes import Outcome
 from zarathustra.core.promotion import mean_score
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Seed
@@ -26,6 +28,7 @@ from zarathustra.relaying.workload import Workload
 from zarathustra.scoring.bases import BaseFolder
 from zarathustra.scoring.jobs import ScoringJob
 from zarathustra.scoring.scorer import Scorer
+from zarathustra.sdk.evaluation.dry_runs import ScoredOn, Trial
 from zarathustra.sdk.evaluation.holdout import score_test_set
 from zarathustra.sdk.projects.folder import load_artefacts, locate_test_set
 
@@ -104,6 +107,15 @@ async def test_any_rank_has_the_same_score_in_the_sandbox_on_a_client_and_in_pef
 def test_relayer_quotes_by_the_tokens_and_needs_the_base(created):
     spec = load_artefacts(created[0]).spec
     assert Workload.of(spec) == Workload("float32", spec.pinned_model.max_work, base_model=spec.pinned_base.name)
+
+
+def test_check_and_dry_runs_name_the_validation_chats(created):
+    folder, draft = created
+    assert "on validation chats" in str(zarathustra.check_project(folder))
+    scored_on = ScoredOn(load_artefacts(folder).spec.public_rows_name)
+    rows = describe_trial(Trial(Outcome.NONE, None, 0, 0, 0, 0, 0, 32, None, 0, scored_on, draft.measure))
+    assert rows["scored on"].startswith("validation chats")
+    assert "not in train.jsonl" in rows["verdict"]
 
 
 def test_peft_model_is_the_baseline(created, base, tmp_path):

@@ -1,18 +1,24 @@
 """Tests that nobody is slashed when operators run different releases or their machines honestly disagree."""
 
+import json
 from dataclasses import replace
+from pathlib import Path
 
+import numpy as np
 import pytest
 
+from tests.kit.bases import TEMPLATE, write_tiny_base
 from tests.kit.scoring.artefacts import PYTHON_EVALUATOR
 from tests.kit.scoring.goal_projects import ARCHITECTURE, BASE, goal_evaluator, goal_weights
 from tests.kit.scoring.holdout import TRAINING_FILE, holdout_evaluator, mean_evaluator
-from tests.kit.scoring.packed_projects import packed_data, packed_request
+from tests.kit.scoring.packed_projects import packed_data, packed_request, wrap_archive
 from tests.kit.simnet import evaluator
 from tests.kit.simnet.accounts import OWNER_KEY
 from tests.kit.simnet.net import Simnet
 from tests.kit.simnet.projects import BASELINE, BETTER_PARAMETERS, FIRST, TERMS, open_project
 from tests.kit.simnet.services import build_performer, build_validator
+from zarathustra.authoring.module_competitions.chats.rows import Chat
+from zarathustra.authoring.module_competitions.chats.selection import WEIGHT, encode_chats
 from zarathustra.bus.records import Header
 from zarathustra.core.errors import Retry
 from zarathustra.core.events import OperatorSlashed, TaskRejected, TaskSubmitted
@@ -20,9 +26,16 @@ from zarathustra.core.messages import EvaluationProposed
 from zarathustra.core.outcomes import Code, Outcome
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Topic
+from zarathustra.files.lora import build_empty_adapter
 from zarathustra.formats.evaluators.holdout import BLOCKS, find_holdout
-from zarathustra.formats.versions import EVALUATOR_12
+from zarathustra.formats.language_model import ARCHITECTURE_6, MASK, TOKENS, PinnedModel, encode_language_architecture
+from zarathustra.formats.packages.contents import Manifest, write_packages
+from zarathustra.formats.tokenizer_settings import TokenizerSettings
+from zarathustra.formats.versions import EVALUATOR_12, EVALUATOR_13
 from zarathustra.operator.assessment import Assessor, Evaluate
+from zarathustra.scoring.language.text import TextCodec
+from zarathustra.sdk.bases import pin_base, prepare_base
+from zarathustra.store.unixfs import compute_cid
 from zarathustra.wire.evaluator import EvaluateRequest, EvaluateResult
 
 
@@ -89,6 +102,55 @@ async def test_packages_are_certified_without_being_listed(net: Simnet) -> None:
     raw = packed_request(data, "loss = (model(x) - x) ** 2", EVALUATOR_12).evaluator
     files = {"architecture_cid": ARCHITECTURE, "parameters_cid": goal_weights(0.5)}
     assert (await settle_baseline(net, raw, **files))[0] == Outcome.NOT_IMPROVED
+
+
+def build_text_project(source: Path) -> tuple[bytes, bytes, dict[str, bytes]]:
+    """Return the evaluator, the data and the other files of an `evaluator/13` on an earlier architecture."""
+    codec = TextCodec((source / "tokenizer.json").read_bytes(), TokenizerSettings([0], [1], {}, TEMPLATE))
+    data = wrap_archive(write_packages({}, Manifest()), **codec.to_arrays())
+    raw = packed_request(data, "loss = (model(x) - x) ** 2", EVALUATOR_13).evaluator
+    raw = raw.replace(b"evaluate(model, rng)", b"evaluate(model, rng, data)")
+    return raw, data, {"architecture_cid": ARCHITECTURE, "parameters_cid": goal_weights(0.5)}
+
+
+def build_chat_competition(source: Path) -> tuple[bytes, bytes, dict[str, bytes]]:
+    """The same for an `architecture/6` with an earlier evaluator."""
+    base, source = pin_base(source)
+    prepare_base(base, source)
+    model = PinnedModel(base, (source / "config.json").read_bytes(), rank=4, max_work=10**12, max_length=4)
+    rows = np.random.default_rng(0).integers(258, size=(BLOCKS, 4), dtype=np.int32)
+    data = encode_chats([Chat("", b"", row, np.arange(4) > 1) for row in rows], 4).content
+    raw = {
+        "format": "evaluator/11",
+        "data": {"cid": compute_cid(data), "rows": BLOCKS, "labels": {WEIGHT: 1}},
+        "holdout": {"rows": 500, "codec": "raw"},
+        "inputs": {name: {"generator": "data"} for name in (TOKENS, MASK)},
+        "metric": "mean",
+        "name": "loss",
+        "best": 0,
+        "scale": 1,
+        "weight": WEIGHT,
+    }
+    files = {"architecture_cid": encode_language_architecture(model), "parameters_cid": build_empty_adapter(model)}
+    return json.dumps(raw).encode(), data, files
+
+
+LANGUAGE_PROJECTS = {EVALUATOR_13: build_text_project, ARCHITECTURE_6: build_chat_competition}
+
+
+@pytest.mark.parametrize("name", LANGUAGE_PROJECTS)
+@pytest.mark.parametrize("is_enabled", [False, True])
+async def test_format_for_language_models_is_certified_only_once_it_is_enabled(
+    net, tmp_path, monkeypatch, name, is_enabled
+):
+    monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path))
+    formats = tuple(other for other in LANGUAGE_PROJECTS if (other == name) == is_enabled)
+    for operator in net.operators:
+        net.add(f"performer-{operator.number}", build_performer(operator, formats=formats))
+    raw, data, files = LANGUAGE_PROJECTS[name](write_tiny_base(tmp_path / "tiny"))
+    await net.open_client(OWNER_KEY).writer.add(data)
+    expected = (Outcome.NOT_IMPROVED, {Code.VALID}) if is_enabled else (Outcome.EXPIRED, set())
+    assert await settle_baseline(net, raw, **files) == expected
 
 
 @pytest.mark.usefixtures("hidden_is_new")

@@ -14,6 +14,7 @@ pytestmark = pytest.mark.torch  # the public API includes modules that import it
 # Patterns of what is gone on purpose, by the words that name it in the changelog's upgrade steps.
 REMOVED: dict[str, tuple[str, ...]] = {
     "`Draft`": ("api Draft(warnings)*", "api Draft needs findings"),
+    "`Trial`": ("api Trial(warnings)*",),
 }
 
 

@@ -35,6 +35,11 @@ EXCEPTIONS: dict[str, Change] = {
         calls=("table_for_prediction_files", "module_without_a_hidden_class_on_a_network"),
         facts=("formats.creation-warnings",),
     ),
+    "wider clipping": Change(
+        "the linear baseline no longer clips inputs that lie just outside their training range",
+        calls=("table_of_prices", "table_with_the_owners_model"),
+        facts=("scores.linear model", "terms.margin"),
+    ),
     "compact bases": Change(
         "every module is an architecture/5, which the last release reads and scores alike",
         list_calls("formats.architecture", "architecture/4"),

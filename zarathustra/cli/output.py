@@ -87,7 +87,9 @@ def format_time(time_ms: int | None) -> str:
 def wrap(text: str, *, indent: int) -> str:
     """Wrap a text that follows a label of `indent` characters. Its own line breaks are kept."""
     blank = " " * indent
-    wrapper = textwrap.TextWrapper(WIDTH, initial_indent=blank, subsequent_indent=blank, break_long_words=False)
+    wrapper = textwrap.TextWrapper(
+        WIDTH, blank, blank, break_long_words=False, break_on_hyphens=False
+    )  # as in rule ids
     return "\n".join(map(wrapper.fill, text.split("\n"))).strip()
 
 

@@ -9,7 +9,11 @@ import pytest
 ROUNDS = 5
 
 
+def shorten_boosting(patch: pytest.MonkeyPatch) -> None:
+    """Limit the boosting rounds. Even a linear baseline is compared with boosted trees, whose folds take seconds."""
+    patch.setattr("zarathustra.kinds.table.baseline.ROUNDS", (ROUNDS, ROUNDS))
+
+
 @pytest.fixture
 def short_boosting(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Limit the boosting rounds. Even a linear baseline is compared with boosted trees, whose folds take seconds."""
-    monkeypatch.setattr("zarathustra.kinds.table.baseline.ROUNDS", (ROUNDS, ROUNDS))
+    shorten_boosting(monkeypatch)

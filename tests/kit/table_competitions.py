@@ -7,8 +7,10 @@ from typing import Any
 
 import numpy as np
 import pandas as pd
+import pytest
 from onnxruntime import InferenceSession
 
+from tests.kit.short_boosting import shorten_boosting
 from zarathustra.authoring.competitions.creation import Draft, Options, init_competition
 from zarathustra.sdk.inference.loading import load_predictor
 from zarathustra.sdk.inference.predictor import Predictor
@@ -49,6 +51,8 @@ class TableCompetition:
 def create(folder: Path, data: Any, **options: Any) -> TableCompetition:
     """Create a competition whose target is `y`. Its baseline is linear, which is fastest, unless you name another."""
     defaults = {"deadline": 4_000_000_000, "target": "y", "baseline": "linear"}
-    return TableCompetition(
-        folder / "project", init_competition(folder / "project", data, Options(**defaults | options))
-    )
+    chosen = Options(**defaults | options)
+    with pytest.MonkeyPatch.context() as patch:
+        if chosen.baseline == "linear":  # then boosted trees only add a row to the summary
+            shorten_boosting(patch)
+        return TableCompetition(folder / "project", init_competition(folder / "project", data, chosen))

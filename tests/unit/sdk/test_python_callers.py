@@ -9,6 +9,9 @@ from tests.kit.tables import write_credit_table
 from zarathustra import check_project, create_competition, load_predictor
 from zarathustra.telemetry.user_warnings import print_warnings
 
+pytest_plugins = ["tests.kit.short_boosting"]
+pytestmark = pytest.mark.usefixtures("short_boosting")
+
 
 def test_creation_check_and_prediction_show_their_progress_and_warnings(
     tmp_path: Path, capsys: pytest.CaptureFixture[str]

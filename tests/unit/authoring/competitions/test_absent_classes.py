@@ -7,6 +7,9 @@ from zarathustra.authoring.competitions.creation import build_competition
 from zarathustra.drafting.options import Options
 from zarathustra.sdk.evaluation.holdout import validate_test_set
 
+pytest_plugins = ["tests.kit.short_boosting"]
+pytestmark = pytest.mark.usefixtures("short_boosting")
+
 ROWS = np.arange(600)
 TABLE = {
     "day": ROWS,

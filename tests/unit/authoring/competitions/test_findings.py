@@ -14,6 +14,9 @@ from zarathustra.cli.main import cli
 from zarathustra.sdk.projects.saved_findings import ACCEPTED_FILE, FILE, load_findings
 from zarathustra.telemetry.user_warnings import print_warnings
 
+pytest_plugins = ["tests.kit.short_boosting"]
+pytestmark = pytest.mark.usefixtures("short_boosting")
+
 X, NOISE = np.random.default_rng(0).normal(size=(2, 900))
 TABLE = pd.DataFrame({"x": X, "y": X + NOISE / 2})
 TOKEN = "ghp_" + "aB3" * 12

@@ -20,6 +20,9 @@ from zarathustra.sdk.competitions.leaderboard_rows import predict_rows
 from zarathustra.sdk.publishing.folders import load_project
 from zarathustra.store.unixfs import compute_cid
 
+pytest_plugins = ["tests.kit.short_boosting"]
+pytestmark = pytest.mark.usefixtures("short_boosting")
+
 
 def split(rows: int, keys: Any = None, *, classes: Any = None, outputs: int = 1, **options: Any) -> Split:
     chosen = Options(**{"deadline": 1, "prize": "1 ETH", **options})

@@ -21,6 +21,9 @@ from zarathustra.formats.work import scale_losses
 from zarathustra.kinds.loading import load_table_and_split_keys
 from zarathustra.scoring.holdout import score_rows
 
+pytest_plugins = ["tests.kit.short_boosting"]
+pytestmark = pytest.mark.usefixtures("short_boosting")
+
 POOLED = ("rmse", "rmsle")  # the one exception: a module takes the root of the mean over all its outputs, as torch does
 ROWS, TRAINING = 400, 200
 RANDOM = np.random.default_rng(0)

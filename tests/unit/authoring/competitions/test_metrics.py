@@ -20,6 +20,9 @@ from zarathustra.sdk.evaluation.holdout import score_test_set
 from zarathustra.sdk.inference.loading import load_predictor
 from zarathustra.sdk.projects.folder import INITIAL, load_artefacts, locate_test_set
 
+pytest_plugins = ["tests.kit.short_boosting"]
+pytestmark = pytest.mark.usefixtures("short_boosting")
+
 ROWS = 1_200
 STATES, GRADES = np.array(["fraud", "ok"]), np.array([2, 9, 10])
 

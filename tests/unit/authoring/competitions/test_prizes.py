@@ -27,6 +27,9 @@ from zarathustra.sdk.projects.terms import parse_terms
 from zarathustra.sdk.publishing.checking import run_checks
 from zarathustra.sdk.publishing.folders import ANY_LIMITS, load_project
 
+pytest_plugins = ["tests.kit.short_boosting"]
+pytestmark = pytest.mark.usefixtures("short_boosting")
+
 OPTIONS = Options(deadline=4_000_000_000, target="status", baseline="linear", metric="log-loss", prize="2 ETH")
 MIN_FEE = 10**14
 

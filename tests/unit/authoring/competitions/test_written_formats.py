@@ -14,6 +14,9 @@ from zarathustra.core.reasons import Reason
 from zarathustra.drafting.options import Options
 from zarathustra.sdk.network.config import Network
 
+pytest_plugins = ["tests.kit.short_boosting"]
+pytestmark = pytest.mark.usefixtures("short_boosting")
+
 RANDOM = np.random.default_rng(0)
 NUMBERS = RANDOM.normal(size=400)
 TABLE = {"x": NUMBERS, "y": 2 * NUMBERS + RANDOM.normal(size=400)}

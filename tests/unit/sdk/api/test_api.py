@@ -24,6 +24,9 @@ from zarathustra.sdk.network.config import Network
 from zarathustra.sdk.submissions.tickets import TicketFolder
 from zarathustra.starter_kit.install_source import build_install_hint
 
+pytest_plugins = ["tests.kit.short_boosting"]
+pytestmark = pytest.mark.usefixtures("short_boosting")
+
 COUNT_MODULES = "import sys, zarathustra; {}; print(*{{name.split('.')[0] for name in sys.modules}})"
 
 

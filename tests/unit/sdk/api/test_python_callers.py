@@ -8,6 +8,9 @@ import pytest
 
 import zarathustra
 
+pytest_plugins = ["tests.kit.short_boosting"]
+pytestmark = pytest.mark.usefixtures("short_boosting")
+
 OWNERS = {
     "account": zarathustra.Zarathustra,
     "project": zarathustra.ProjectHandle,

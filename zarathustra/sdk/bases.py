@@ -6,6 +6,7 @@ Only safetensors files, JSON files, the chat template and the card's licence are
 
 import asyncio
 import hashlib
+import os
 import re
 import shutil
 from collections.abc import Mapping, Sequence
@@ -38,6 +39,7 @@ CARD: Final = "README.md"
 SMALL_FILES: Final = (*REQUIRED_FILES, *OPTIONAL_FILES)
 PATTERNS: Final = (*SMALL_FILES, SHARD_INDEX, CARD, "model.safetensors", "model-*-of-*.safetensors")
 UNFINISHED: Final = ".unfinished"  # where a base is prepared; no reader looks there
+SOURCE: Final = "source.txt"  # in the prepared folder of a base that is not on the Hub: the path of its own folder
 DOWNLOADS: Final = ".downloads"  # stays after a failure, so that the next attempt continues
 _LICENSE_LINE: Final = re.compile(r"""^license: *["']?([\w.+-]{1,64})["']? *$""", re.ASCII | re.MULTILINE)
 
@@ -103,11 +105,18 @@ def pin_base(name: str | Path, revision: str | None = None, *, cache: Path | Non
 
 def download_base(base: PinnedBase) -> Path:
     """Return a folder with a pinned base's verified files, which transformers can load. Raises Invalid or Retry."""
-    if not base.commit:
-        raise _describe_local_base(base.name)
-    folder = _download(base.repository, base.commit, list(base.files), None)
+    folder = _download(base.repository, base.commit, list(base.files), None) if base.commit else _find_source(base)
     verify_files(base, folder)
     return folder
+
+
+def _find_source(base: PinnedBase) -> Path:
+    """Return the folder from which a base that is not on the Hub was last added. Raises Invalid if there is none."""
+    root = get_base_folder().root
+    record = root / base.digest / SOURCE if root else None
+    if record and record.is_file() and (source := Path(os.fsdecode(record.read_bytes()))).is_dir():
+        return source
+    raise _describe_local_base(base.name)
 
 
 def prepare_base(base: PinnedBase, source: Path | None = None, folder: BaseFolder | None = None) -> Path:
@@ -120,7 +129,7 @@ def prepare_base(base: PinnedBase, source: Path | None = None, folder: BaseFolde
         raise Invalid(Reason.BAD_SETTING, "there is no home folder to keep base models in: set XDG_CACHE_HOME")
     with reporting_substep(f"verifying {base.repository}"):
         if folder.has(base):
-            return _record_origin(base, folder.open(base))
+            return _record_origin(base, source, folder.open(base))
     if source is None:
         source = download_base(base)
     else:
@@ -131,7 +140,7 @@ def prepare_base(base: PinnedBase, source: Path | None = None, folder: BaseFolde
             if not folder.has(base):  # another process may have held the lock
                 _write_prepared(base, source, folder.root)
         report_step(f"verifying {base.repository}")
-        return _record_origin(base, folder.open(base))
+        return _record_origin(base, source, folder.open(base))
 
 
 async def prepare_pinned_base(architecture: bytes) -> None:
@@ -167,9 +176,14 @@ def _write_prepared(base: PinnedBase, source: Path, root: Path) -> None:
         shutil.rmtree(draft, ignore_errors=True)
 
 
-def _record_origin(base: PinnedBase, prepared: Path) -> Path:
-    """Add a base's name to the manifest of its files, which another commit or folder may have had first."""
+def _record_origin(base: PinnedBase, source: Path | None, prepared: Path) -> Path:
+    """Add a base's name to the manifest of its files, which another commit or folder may have had first.
+
+    A base that cannot be downloaded also records its source, because transformers cannot load prepared weights.
+    """
     with lock_folder(prepared.parent):
+        if source is not None and not base.commit:
+            replace_file(prepared / SOURCE, os.fsencode(source.resolve()), mode=SHARED)
         manifest = read_manifest(prepared)
         if base.name not in [known.name for known in manifest.bases]:
             replace_file(prepared / MANIFEST, replace(manifest, bases=(*manifest.bases, base)).encode(), mode=SHARED)
@@ -177,7 +191,7 @@ def _record_origin(base: PinnedBase, prepared: Path) -> Path:
 
 
 def _describe_local_base(name: str) -> Invalid:
-    cure = f"Get a copy of that folder, and run `zarathustra base add {name} --from FOLDER`"
+    cure = f"Get a copy of that folder, and run `zarathustra base add {name} --from FOLDER`. Keep the copy"
     return Invalid(Reason.BASE_UNAVAILABLE, f"the base model {name} was a local folder. {cure}").with_own_remedy()
 
 

@@ -113,7 +113,8 @@ that saves these tensors as safetensors will do."""
 ADAPTER_FOLDER: Final = """\
 The project pins the language model {base}, and takes any LoRA adapter for it of up to rank {rank}, on any of its
 attention and MLP projections. The script downloads that model, fine-tunes the champion's adapter with TRL, on a GPU if
-there is one, and saves it with peft in the folder `{model}` next to itself. Change it, or write your own."""
+there is one, and saves it with peft in the folder `{model}` next to itself. Change it, or write your own. If the model
+is not on the Hub, first get its folder from the owner, and run `zarathustra base add FOLDER`."""
 
 FIXED_COMPETITION_FOLDER: Final = """\
 The folder has the architecture, the baseline's weights (`champion.safetensors`) and the training rows as the model

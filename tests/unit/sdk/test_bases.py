@@ -14,8 +14,8 @@ from zarathustra.cli.operator.base import base as base_command
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.reasons import LASTING_REASONS, MACHINE_REASONS, Reason
 from zarathustra.formats.pinned_base import is_pinned_name, parse_pinned_base
-from zarathustra.scoring.bases import MANIFEST, BaseFolder, hash_file
-from zarathustra.sdk.bases import add_base, pin_base, prepare_base
+from zarathustra.scoring.bases import MANIFEST, BaseFolder, get_base_folder, hash_file
+from zarathustra.sdk.bases import SOURCE, add_base, download_base, pin_base, prepare_base
 
 COMMIT = "c" * 40
 NAME = f"acme/tiny@{COMMIT}"
@@ -144,7 +144,7 @@ def test_missing_base_is_no_verdict_and_is_not_remembered(source: Path, folder: 
 
 def test_damage_to_any_file_is_noticed_and_repaired(source: Path, folder: BaseFolder) -> None:
     base, _ = pin_base(source)
-    for name in sorted(path.name for path in prepare_base(base, source, folder).iterdir()):
+    for name in sorted(path.name for path in prepare_base(base, source, folder).iterdir() if path.name != SOURCE):
         path = folder.open(base) / name
         content = bytearray(path.read_bytes())
         content[0 if name == MANIFEST else -1] ^= 1
@@ -189,3 +189,17 @@ def test_command_takes_the_evaluators_settings(folder: BaseFolder, downloads) ->
     assert run("add").stdout == "no base models\n"
     assert "without its commit" in str(run("add", bases="acme/tiny").exception)
     assert run("add", bases=NAME).stdout == run("list").stdout == f"{NAME}  mit, ready\n"
+
+
+def test_transformers_gets_the_copy_from_which_a_local_base_was_last_added(source, tmp_path, monkeypatch):
+    monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / "cache"))
+    base, _ = pin_base(source)
+    for name in ("copy", "moved"):
+        source = source.rename(tmp_path / name)
+        with pytest.raises(Invalid, match=f"base add {base.name} --from FOLDER"):
+            download_base(base)
+        add_base(base.name, get_base_folder(), source=source)
+        assert download_base(base) == source
+    (source / "tokenizer.json").write_text("{}")
+    with pytest.raises(Invalid, match="is not the file that"):
+        download_base(base)

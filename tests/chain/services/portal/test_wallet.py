@@ -6,6 +6,7 @@ from contextlib import asynccontextmanager
 from dataclasses import dataclass, replace
 from pathlib import Path
 
+import msgspec
 import numpy as np
 import pytest
 import pytest_asyncio
@@ -15,7 +16,9 @@ from devnet.example import load_artefacts
 from devnet.parts.anvil import Anvil
 from devnet.token import RESET_FIRST
 from services.gateway.handlers import Quotas
+from services.portal.artefacts import describe_architecture
 from services.portal.projection.actions import KEY_PATIENCE_BLOCKS
+from tests.kit.bases import write_tiny_base
 from tests.kit.chain.accounts import TERMS, open_account, publish
 from tests.kit.chain.anvil import mine
 from tests.kit.chain.market import ACCOUNTS, CONTRIBUTOR, ETHER, IMPROVED, OPERATOR_KEYS, OWNER, TestMarket
@@ -34,8 +37,11 @@ from zarathustra.core.project import KEY_BLOCKS, RewardRule, SubmissionStatus
 from zarathustra.core.sealing import Seller
 from zarathustra.core.types import Cid, ProjectId, SubmissionIndex, Wei
 from zarathustra.drafting.baselines.networks import build_random_parameters
+from zarathustra.files.lora import build_empty_adapter
+from zarathustra.formats.language_model import PinnedModel, encode_language_architecture
 from zarathustra.formats.sealed_model import derive_operator_key, find_model_key, open_model, read_header
 from zarathustra.runtime.rate_limits.per_client import RateLimiter
+from zarathustra.sdk.bases import pin_base
 from zarathustra.sdk.network.client import Client
 from zarathustra.sdk.projects.definition import Terms
 from zarathustra.sdk.submissions.contributor import commit, create_ticket, reveal
@@ -117,6 +123,17 @@ async def open_scene(
 async def scene(market: TestMarket, anvil: Anvil, tmp_path: Path) -> AsyncIterator[Scene]:
     async with open_scene(market, anvil, tmp_path) as opened:
         yield opened
+
+
+async def test_author_of_an_adapter_is_sent_to_the_command_line_before_paying(scene: Scene, tmp_path: Path) -> None:
+    base, source = pin_base(write_tiny_base(tmp_path / "tiny"))
+    model = PinnedModel(base, (source / "config.json").read_bytes(), rank=4, max_work=10**9)
+    form = msgspec.json.encode(describe_architecture(encode_language_architecture(model)))
+    await scene.user.tab.route("**/v1/projects/1/parameters", lambda route: route.fulfill(body=form))
+    await scene.user.submit(build_empty_adapter(model))
+    await scene.user.is_told("takes a LoRA adapter")
+    await scene.user.finish(result="zarathustra submission submit 1 adapter")
+    assert (await scene.client.reader.market.fetch_project(PROJECT)).submission_count == 1  # the baseline
 
 
 async def test_model_that_fits_in_the_scores_gets_no_bond_until_that_is_accepted(market, anvil, tmp_path):

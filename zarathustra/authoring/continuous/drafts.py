@@ -39,6 +39,7 @@ class ContinuousOptions:
     source: str | None = None
     fit_evaluator: Callable[[Any, Any], Any] | None = None  # sizes an `OwnFile` for the `ConvertedModule`
     prepare_evaluator: Callable[..., Any] | None = None  # a generated test's own trial, instead of the usual one
+    open_rounds: Callable[[Any], Any] | None = None  # for a module, a faster function from a key to a `TrialRound`
     check_artefacts: Callable[[Any], Sequence[Finding]] = lambda _: ()  # a generated test's check of its `Artefacts`
     torch_rounds: int = MIN_ROUNDS  # of the trial, which are compared with the operators' first ones
     copy_check_rows: int | None = None  # of each call, on which the module is compared with its copy

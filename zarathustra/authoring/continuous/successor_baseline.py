@@ -7,6 +7,7 @@ import secrets
 from collections.abc import AsyncIterator, Callable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
+from functools import partial
 from math import inf
 from typing import Final
 
@@ -155,10 +156,13 @@ class _PairedTest:
             metric = supervised.find_metric(options.metric or "")
             samples = int(declared.get("SAMPLES", min(max(self.samples, FEW_SAMPLES), limits.LARGE_ROUND)))
             file = supervised.add_evaluate(file, signature.model, generate_arrays(file, FEW_SAMPLES), metric, samples)
+        run = partial(run_round, file, signature, metric=options.metric)
+        if options.open_rounds:
+            run = options.open_rounds(self.module)
         valid: dict[int, TrialRound] = {}
         for number in range(self.rounds):
             with suppress(Invalid):
-                valid[number] = run_round(file, signature, get_round_key(self.seed, number), options.metric)
+                valid[number] = run(get_round_key(self.seed, number))
             report_rounds(number + 1, self.rounds)
         losses = np.full(self.rounds, inf)
         if valid:

@@ -2,7 +2,7 @@
 
 import secrets
 import time
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
 from typing import Any
 from zlib import crc32
@@ -19,6 +19,7 @@ from zarathustra.authoring.continuous.trial import TorchTrial, check_variety, ge
 from zarathustra.authoring.continuous.wrapper import Wrapper
 from zarathustra.authoring.language.base import TransformersDecoder
 from zarathustra.authoring.language.evaluator import get_declared_budget
+from zarathustra.converters.modules.state import copy_for_evaluation
 from zarathustra.core.findings import Finding
 from zarathustra.core.statistics.worst_half import get_batching
 from zarathustra.core.types import Seed
@@ -56,6 +57,14 @@ def prepare_decoder_test(
     settings = {**(file.settings or {}), ROUND_TOKENS: budget.tokens, TEXT_TOKENS: budget.length}
     size = Size(Effort(budget.batch, ROUNDS, times=budget.passes), 0, ())
     return PreparedEvaluator(file, Wrapper(scale, settings), trial, size, sample=()), texts
+
+
+def open_decoder_rounds(
+    file: OwnFile, test: LanguageTest, vocabulary: int, metric: str | None, model: Any
+) -> Callable[[bytes], TrialRound]:
+    """Return a function that runs the round with a key on a copy of a model, with transformers' `generate`."""
+    decoder, budget = TransformersDecoder(copy_for_evaluation(model)), get_declared_budget(test)
+    return lambda key: _run_round(file, DecoderCallHandler(decoder, vocabulary, budget, rounds=1), key, metric)[0]
 
 
 def _run_round(

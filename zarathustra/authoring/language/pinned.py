@@ -37,6 +37,7 @@ from zarathustra.converters.modules import ConvertedModule
 from zarathustra.core.errors import Invalid
 from zarathustra.core.findings import Finding, Level, collect_findings, decide, stop_at_error
 from zarathustra.core.reasons import Reason
+from zarathustra.drafting.findings import DEFERRED
 from zarathustra.formats import metadata
 from zarathustra.formats.language_model import PinnedModel, encode_language_architecture
 from zarathustra.formats.measures import WORK_PER_SECOND
@@ -69,6 +70,7 @@ from zarathustra.sdk.projects.packed_code import check_licences, describe_packag
 from zarathustra.sdk.projects.saved_findings import remember_accepted, save_findings
 from zarathustra.sdk.projects.tokenizer_files import write_tokenizer_files
 from zarathustra.sdk.publishing.folders import ANY_LIMITS
+from zarathustra.sdk.publishing.public_secrets import check_public_files
 
 TFLOP: Final = 10**12
 
@@ -101,7 +103,7 @@ async def create_pinned_project(
         artefacts, trial = await _build_artefacts(folder, base, run, test, options, findings)
         draft = await _score_and_save(folder, artefacts, trial, run, offer, options, findings)
     notes = {"base": _describe_base(base.model), **describe_test(test, ROUNDS), **draft.notes}
-    shown = decide([*draft.findings, *([] if network else [NO_NETWORK])], options.accepted)
+    shown = decide([*draft.findings, *([] if network else [NO_NETWORK])], options.accepted, deferred=DEFERRED)
     return replace(draft, notes=notes, warnings=list(map(str, shown)), findings=shown)
 
 
@@ -146,7 +148,7 @@ async def _build_artefacts(
     prepared, unmet_needs = await pack_imports(prepared, selection, ConvertedModule(architecture, base.adapter, b""))
     spec = ProjectSpec(architecture=architecture, evaluator=prepared.source, metadata=about, preprocessing=b"")
     artefacts = Artefacts.from_spec(spec, base.adapter, data=prepared.data)
-    findings += [*unmet_needs, *check_in_sandbox(file, artefacts)]
+    findings += [*unmet_needs, *check_in_sandbox(file, artefacts), *check_public_files(artefacts)]
     stop_at_error(findings, options.accepted)
     return artefacts, prepared.trial
 
@@ -185,7 +187,7 @@ async def _score_and_save(
         TERMS: write_terms(offer, measure, scores, rounds=ROUNDS, work=work),
         **write_tokenizer_files(run.codec.vocabulary, run.codec.settings),
     }
-    decide(findings, options.accepted)
+    decide(findings, options.accepted, deferred=DEFERRED)
     save_files(folder, files)
 
     terms = load_terms(folder, ANY_LIMITS, offer.market.token)

@@ -4,6 +4,7 @@ import ast
 import tomllib
 from collections.abc import Sequence
 from dataclasses import replace
+from functools import partial
 from pathlib import Path
 from typing import Any, Final
 
@@ -21,7 +22,7 @@ from zarathustra.authoring.continuous.signature import Signature
 from zarathustra.authoring.continuous.sizing import ROUNDS
 from zarathustra.authoring.language import sizing
 from zarathustra.authoring.language.base import TransformersDecoder, compare_losses
-from zarathustra.authoring.language.decoder_trial import prepare_decoder_test
+from zarathustra.authoring.language.decoder_trial import open_decoder_rounds, prepare_decoder_test
 from zarathustra.authoring.language.evaluator import adapt_options, describe_test, get_declared_budget, write_test
 from zarathustra.authoring.language.trial_run import TextTask, TrialRun, run_trial, validate_arguments
 from zarathustra.authoring.language.verifier import check_in_sandbox
@@ -119,7 +120,12 @@ async def create_traced_project(
         "check_artefacts": check_artefacts,
     }
     options = replace(adapt_options(options, run), call=select_logits, copy_check_rows=1, **hooks)
-    first_file = write_test(run, _shorten(test) if options.after is None else test)
+    if not test.is_exact and not _has_virtual_tokens(model):  # whole passes would take hours on long answers
+        cached = replace(test, has_cache=True)
+        open_rounds = partial(open_decoder_rounds, write_test(run, cached), cached, vocabulary, options.metric)
+        options = replace(options, open_rounds=open_rounds)
+    is_compared_in_passes = options.after is not None and options.open_rounds is None
+    first_file = write_test(run, test if is_compared_in_passes else _shorten(test))
     draft = await create_project(folder, model, None, first_file, options, network, connect)
     for name, content in write_tokenizer_files(run.codec.vocabulary, run.codec.settings).items():
         write_file(folder / name, content)
@@ -157,6 +163,11 @@ def _shorten(test: LanguageTest) -> LanguageTest:
     shape, budget = GraphShape(test.shape[0], test.shape[1], is_causal=True), Budget(*test.budget)
     passes = max(TRACED_PASSES, shape.count_passes(shape.width)) if shape.places > 1 else TRACED_PASSES
     return replace(test, shape=shape, budget=budget._replace(passes=min(passes, budget.passes)))
+
+
+def _has_virtual_tokens(model: Any) -> bool:
+    """Return whether a peft model adds to its input, which `TransformersDecoder` would leave out."""
+    return any(config.is_prompt_learning for config in getattr(model, "peft_config", {}).values())
 
 
 def _allows_cache(architecture: Architecture) -> bool:

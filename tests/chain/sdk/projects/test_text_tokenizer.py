@@ -3,9 +3,11 @@
 On a pinned base, they also get a script and a brief for adapters, and can dry-run a peft folder.
 """
 
+from contextlib import nullcontext
 from dataclasses import replace
 from importlib import import_module
 
+import numpy as np
 import pytest
 
 from tests.kit.bases import write_tiny_base
@@ -14,6 +16,9 @@ from tests.kit.chain.market import ACCOUNTS, OWNER, Verdict
 from tests.kit.publishing import publish_project
 from tools import models
 from zarathustra import create_continuous, load_module, load_predictor
+from zarathustra.authoring.continuous.drafts import ContinuousOptions
+from zarathustra.authoring.continuous.successor_baseline import _PairedTest
+from zarathustra.authoring.language.creation import TextTask, create_language_project
 from zarathustra.core.errors import Invalid
 from zarathustra.core.outcomes import SCORED
 from zarathustra.formats.versions import OPT_IN_FORMATS
@@ -30,6 +35,10 @@ PROMPTS = 8
 
 def tasks(rng, n):
     return [{"prompt": f"{number}:", "answer": str(number % 10)} for number in rng.integers(10**4, 10**5, size=n)]
+"""
+REWARD = """
+def reward(completions, answer, **_):
+    return [1.0 if text == right else min(len(set(text)), 20) / 40 for text, right in zip(completions, answer)]
 """
 
 
@@ -60,6 +69,36 @@ async def test_pull_and_export_write_the_owners_tokenizer(market, tmp_path, monk
     assert written.eos_token_id == tokenizer.eos_token_id == 1
     assert written("Say 1212")["input_ids"] == tokenizer("Say 1212")["input_ids"]
     assert all(exported[name] == (pulled / name).read_bytes() for name in ("tokenizer.json", "tokenizer_config.json"))
+
+
+@pytest.mark.slow
+async def test_traced_model_with_a_cache_is_published_tried_and_continued(market, tmp_path, monkeypatch):
+    monkeypatch.syspath_prepend(models.install_packages())
+    monkeypatch.setattr("zarathustra.sdk.evaluation.dry_runs.MAX_DRAWINGS", 1)
+    kit, owner = import_module("tests.kit.language_models"), open_owner(market)
+    tokenizer = kit.build_tokenizer()
+    model, task = kit.build_model(tokenizer), TextTask(tmp_path / "task.py", tokenizer, max_new_tokens=20)
+    task.path.write_text(TASKS + REWARD)
+
+    async def create(name, **options):
+        settings, reader = ContinuousOptions(goal=0.99, **options), owner.reader
+        return await create_language_project(
+            tmp_path / name, model, task, settings, reader.network, lambda _: nullcontext(reader)
+        )
+
+    assert "key-value cache" in (await create("first")).notes["cache"]
+    local = load_project(tmp_path / "first")
+    project_id = await publish_project(owner, local.artefacts, local.terms)
+    await market.certify(Verdict(champion_score=-3 * 10**6, challenger_score=-3 * 10**6))
+    trial = await try_model(owner.reader, project_id, local.artefacts.parameters)
+    assert trial.outcome in SCORED
+    assert len(trial.examples) == 3
+
+    compared, score = [], _PairedTest.score
+    monkeypatch.setattr(_PairedTest, "score", lambda *arguments: compared.append(score(*arguments)) or compared[-1])
+    assert "key-value cache" in (await create("second", after=project_id)).notes["cache"]
+    assert np.isfinite(compared[0]).all()
+    assert np.ptp(compared[0]) > 0
 
 
 @pytest.mark.slow

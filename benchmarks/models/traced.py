@@ -1,93 +1,71 @@
-"""Measures an operator's round on distilgpt2, which is traced and has a key-value cache, beside transformers.
+"""Times greedy generation on distilgpt2, which is traced and has a key-value cache, beside transformers' `generate`.
 
-    python -m benchmarks.models.traced [PROMPTS] [NEW_TOKENS]
+    python -m benchmarks.models.traced
 
-The task is that of `examples/smollm2`, as plain text. The method is that of `benchmarks.models.pretrained`.
+Both have a random LoRA on all linear layers, and compute in float32 on one thread. The times are CPU seconds, and leave
+out loading and tokenizing. Transformers gets the prompts in one batch.
 """
 
-import asyncio
 import os
-import runpy
 import sys
 import time
-from pathlib import Path
-from tempfile import TemporaryDirectory
 from typing import Any, Final
 
 import numpy as np
 import torch
 
-import zarathustra
-from benchmarks.models.pretrained import EXAMPLE, GIB, SEED, TIMED_ROUNDS, measure_round
 from tools import models
-from zarathustra.authoring.continuous.trial import get_round_key
+from zarathustra.authoring.continuous.torch_model import apply_call
+from zarathustra.authoring.language.base import TransformersDecoder
+from zarathustra.authoring.language.traced import select_logits
+from zarathustra.converters.modules import convert_module
+from zarathustra.formats.architecture import parse_architecture
 from zarathustra.formats.decoder.cached_graph import derive_cached_graph
 from zarathustra.formats.measures import WORK_PER_SECOND
-from zarathustra.formats.python_evaluator import find_token_budget
-from zarathustra.formats.token_budget import compute_graph_work
-from zarathustra.scoring.owner_code.randomness import build_philox
-from zarathustra.sdk.projects.folder import load_artefacts
+from zarathustra.formats.token_budget import Budget, compute_graph_work
+from zarathustra.formats.work import Effort, compute_work
+from zarathustra.scoring.language.decoders import open_project_decoder
 
 REPOSITORY: Final = "distilbert/distilgpt2"
-AS_TEXT: Final = """
-PROMPTS = {prompts}
+PROMPTS: Final = 16
+PROMPT_TOKENS: Final = 16
+NEW_TOKENS: Final = 48
+STOP_TOKEN: Final = 50256
 
 
-def tasks(rng, n, chats=tasks):
-    return [{{**row, "prompt": f"The ISO date of {{row['prompt'][-1]['content']}} is\\n"}} for row in chats(rng, n)]
-
-
-def reward(completions, answer, **_):
-    return [compare(text.strip(), date) for text, date in zip(completions, answer)]
-"""
-
-
-def main(root: Path, prompts: int = 16, new_tokens: int = 64) -> None:
-    os.environ.update(HF_HOME=str(models.HOME), OMP_NUM_THREADS="1")
+def main() -> None:
+    os.environ["HF_HOME"] = str(models.HOME)
     sys.path.insert(0, str(models.install_packages()))
     torch.set_num_threads(1)
-    task = root / "task.py"
-    task.write_text((EXAMPLE / "task.py").read_text() + AS_TEXT.format(prompts=prompts))
-    model, tokenizer = load_model()
-    started = time.monotonic()
-    zarathustra.create_continuous(
-        root / "dates", model, None, task, tokenizer=tokenizer, max_new_tokens=new_tokens, goal=0.95
-    )
-    print(f"creation takes {time.monotonic() - started:.0f} s", flush=True)
-    files, model = load_artefacts(root / "dates"), model.float().eval()
-    budget = find_token_budget(files.evaluator, files.spec.python_evaluator)
-    if budget is None:
-        sys.exit("the project has no cache")
-    price = compute_graph_work(derive_cached_graph(files.spec.fixed_architecture), budget) / WORK_PER_SECOND
-    before = time_generate(model, tokenizer, task, new_tokens)
-    seconds, peak = asyncio.run(measure_round(files))
-    peer = (before + time_generate(model, tokenizer, task, new_tokens)) / 2
-    print(f"{budget} is priced at {price:.1f} s")
-    print(f"a round takes {seconds:.2f} CPU seconds, {seconds / peer:.2f} times {peer:.2f}, and {peak / GIB:.1f} GiB")
+    model, length = load_model(), PROMPT_TOKENS + NEW_TOKENS
+    example = torch.randint(STOP_TOKEN, (2, length - 1)), torch.randint(length - 1, (2, 1))
+    converted = convert_module(apply_call(model, select_logits), example)
+    architecture = parse_architecture(converted.architecture)
+    decoder = open_project_decoder(architecture, converted.weights, converted.base, max_length=length)
+    prompts = np.random.default_rng(0).integers(1000, size=(PROMPTS, PROMPT_TOKENS)).tolist()
+    answers = []
+    for name, backend in {"cache": decoder, "transformers": TransformersDecoder(model.float())}.items():
+        started = time.process_time()
+        answers.append(backend.generate(prompts, [NEW_TOKENS] * PROMPTS, [STOP_TOKEN]))
+        print(f"{name}: {time.process_time() - started:.2f} s for {sum(map(len, answers[-1]))} tokens", flush=True)
+    print(f"{sum(ours == theirs for ours, theirs in zip(*answers, strict=True))} of {PROMPTS} answers are equal")
+    price = compute_graph_work(derive_cached_graph(architecture), Budget(PROMPTS, NEW_TOKENS, PROMPTS * length, length))
+    passes = compute_work(architecture, Effort(PROMPTS, rounds=1, times=NEW_TOKENS))
+    print(f"priced at {price / 1e12:.2f} TFLOP or {price / WORK_PER_SECOND:.1f} s; whole passes {passes / 1e12:.2f}")
 
 
-def load_model() -> tuple[Any, Any]:
+def load_model() -> Any:
     import peft
-    from transformers import AutoModelForCausalLM, AutoTokenizer
+    from transformers import AutoModelForCausalLM
 
-    revision = models.MODELS[REPOSITORY][0]
-    tokenizer = AutoTokenizer.from_pretrained(REPOSITORY, revision=revision, padding_side="left")
-    tokenizer.pad_token = tokenizer.eos_token
-    pretrained = AutoModelForCausalLM.from_pretrained(REPOSITORY, revision=revision, dtype="float16")
-    config = peft.LoraConfig(r=8, target_modules="all-linear", fan_in_fan_out=True, task_type="CAUSAL_LM")
-    return peft.get_peft_model(pretrained, config), tokenizer
-
-
-def time_generate(model: Any, tokenizer: Any, task: Path, new_tokens: int) -> float:
-    """Return the mean CPU seconds in which transformers generates one of the operator's rounds."""
-    names, started = runpy.run_path(str(task)), time.process_time()
-    for number in TIMED_ROUNDS:
-        rows = names["tasks"](np.random.Generator(build_philox(get_round_key(SEED, number))), names["PROMPTS"])
-        inputs = tokenizer([row["prompt"] for row in rows], padding=True, return_tensors="pt")
-        model.generate(**inputs, max_new_tokens=new_tokens, do_sample=False, pad_token_id=tokenizer.pad_token_id)
-    return (time.process_time() - started) / len(TIMED_ROUNDS)
+    torch.manual_seed(0)
+    base = AutoModelForCausalLM.from_pretrained(REPOSITORY, revision=models.MODELS[REPOSITORY][0], dtype="float16")
+    model = peft.get_peft_model(base, peft.LoraConfig(r=8, target_modules="all-linear", fan_in_fan_out=True))
+    for name, weight in model.named_parameters():
+        if "lora_B" in name:
+            torch.nn.init.normal_(weight, std=0.02)
+    return model.eval()
 
 
 if __name__ == "__main__":
-    with TemporaryDirectory() as temporary:
-        main(Path(temporary), *map(int, sys.argv[1:]))
+    main()

@@ -91,8 +91,9 @@ class TableCandidates:
             constant = to_value(fit_constant(self._problem), declare_input(architecture.inputs[0]))
             return write_model({architecture.outputs[0]: constant})
         model = self._fit(name, rows)
-        inputs = self._problem.inputs  # any findings are advice for a model's author
-        return import_model(model, architecture, rows=inputs, preprocessing=self._table, report=lambda _: None)
+        with warnings.catch_warnings(action="ignore", category=UserWarning):  # their advice is for a model's author
+            inputs = self._problem.inputs
+            return import_model(model, architecture, rows=inputs, preprocessing=self._table, report=lambda _: None)
 
     def _fit(self, name: str, rows: Rows) -> Any:
         columns = range(len(self._targets))

@@ -39,7 +39,13 @@ EXCEPTIONS: dict[str, str] = {
     ),
 }
 # Today's versions replace these helpers of the released tests.
-CURRENT_HELPERS = ("tests/kit/preloaded.py",)  # it imports an internal name
+CURRENT_HELPERS = ("tests/kit/preloaded.py", "tests/kit/short_checks.py")  # they import internal names
+# Internal names that have moved. The released tests get the new ones, so that their assertions still run.
+MOVED = {
+    "zarathustra.sdk.competitions.creating": "zarathustra.authoring.competitions",
+    **{f"zarathustra.sdk.{name}": f"zarathustra.authoring.{name}" for name in ("module_competitions", "templates")},
+    "zarathustra/sdk/scaffold": "zarathustra/authoring/scaffold",
+}
 RELEASED_SETTINGS = "released.toml"
 FAILED_TEST = re.compile(r"^(?:FAILED|ERROR) (tests/[^\s\[]+)", re.MULTILINE)
 
@@ -51,6 +57,8 @@ def checkout(tmp_path_factory) -> Path:
         pytest.skip(f"this copy lacks the git history with the last release, {LAST_RELEASE}")
     folder = extract_paths(LAST_RELEASE, tmp_path_factory.mktemp("release"), "tests", "pyproject.toml")
     (folder / "pyproject.toml").rename(folder / RELEASED_SETTINGS)  # for pytest; the client wheel needs today's
+    for file in (folder / "tests").rglob("*.py"):
+        file.write_text(re.sub("|".join(map(re.escape, MOVED)), lambda old: MOVED[old[0]], file.read_text()))
     for helper in CURRENT_HELPERS:
         shutil.copy(ROOT / helper, folder / helper)
     for path in ROOT.iterdir():

@@ -46,11 +46,6 @@ from zarathustra.telemetry.user_warnings import print_warnings
 pytest_plugins = ["tests.kit.chain.anvil_fixture"]
 
 
-@pytest.fixture(autouse=True)
-def few_seeds(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(preflight, "MAX_DRAWINGS", 2)
-
-
 @pytest.fixture
 def logged():
     texts = []

@@ -80,7 +80,6 @@ class Notebook:
 @pytest.fixture
 async def notebook(market, tmp_path, monkeypatch, request):
     monkeypatch.setenv("XDG_CONFIG_HOME", str(tmp_path / "machine"))
-    monkeypatch.setattr(dry_runs, "MAX_DRAWINGS", 1)
     await publish(market, LINE_TERMS, artefacts=build_artefacts(getattr(request, "param", GOAL)))
     opened = Notebook(market, open_with_key(market, ACCOUNTS[CONTRIBUTOR]), tmp_path / "pulled", tmp_path / "machine")
     await opened.pull()
@@ -109,7 +108,7 @@ async def test_python_stops_for_the_recorded_dry_run(notebook, tmp_path, monkeyp
     )
     project = ProjectHandle(connection, 1)
     file.write_bytes(BAD)
-    assert "cost you the fee of" in repr(await asyncio.to_thread(project.dry_run, file))
+    assert "cost you the fee of" in (await asyncio.to_thread(project.dry_run, file)).warnings[-1]
     monkeypatch.setattr(dry_runs, "_try_against_champion", never_score)
 
     for send in (project.submit, project.commit):

@@ -41,7 +41,6 @@ def score(loss):
 @pytest.fixture
 def client(market, tmp_path, monkeypatch):
     monkeypatch.setenv("XDG_CONFIG_HOME", str(tmp_path))
-    monkeypatch.setattr(dry_runs, "MAX_DRAWINGS", 1)
     return open_with_key(market, ACCOUNTS[CONTRIBUTOR])
 
 

@@ -15,7 +15,6 @@ from zarathustra.cli.errors import describe_error
 from zarathustra.core.errors import Invalid
 from zarathustra.core.outcomes import Code
 from zarathustra.core.reasons import Reason
-from zarathustra.sdk.evaluation import dry_runs
 from zarathustra.sdk.submissions.contributor import commit, create_ticket, reveal
 from zarathustra.sdk.submissions.flow import enter
 from zarathustra.sdk.submissions.full_queue import WAITING
@@ -99,8 +98,7 @@ async def test_contributor_who_loses_the_last_slot_takes_the_next(queue, market)
     await asyncio.wait([submitting])
 
 
-async def test_model_that_is_overtaken_while_it_waits_pays_no_bond(queue, market, monkeypatch):
-    monkeypatch.setattr(dry_runs, "MAX_DRAWINGS", 1)
+async def test_model_that_is_overtaken_while_it_waits_pays_no_bond(queue, market):
     await queue.add_rival()
     submitting = queue.submit(inf, checks={"accepted": EXPOSED})
     await within(queue.is_waiting.wait())

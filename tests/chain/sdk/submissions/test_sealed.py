@@ -144,8 +144,7 @@ async def remove_an_operator(market):
     await market.governance.seal_operator_set()
 
 
-async def test_submit_offers_a_file_for_operators_at_half_of_the_recorded_dry_runs_reward(trainer, monkeypatch):
-    monkeypatch.setattr(dry_runs, "MAX_DRAWINGS", 1)
+async def test_submit_offers_a_file_for_operators_at_half_of_the_recorded_dry_runs_reward(trainer):
     trial = await dry_runs.try_model(trainer.client.reader, 1, MODEL)
 
     entered = await trainer.submit(score=never_score)

@@ -111,7 +111,7 @@ def test_relayer_quotes_by_the_tokens_and_needs_the_base(created):
 
 def test_check_and_dry_runs_name_the_validation_chats(created):
     folder, draft = created
-    assert "on validation chats" in str(zarathustra.check_project(folder))
+    assert "on validation chats" in " ".join(str(zarathustra.check_project(folder)).split())
     scored_on = ScoredOn(load_artefacts(folder).spec.public_rows_name)
     rows = describe_trial(Trial(Outcome.NONE, None, 0, 0, 0, 0, 0, 32, None, 0, scored_on, draft.measure))
     assert rows["scored on"].startswith("validation chats")

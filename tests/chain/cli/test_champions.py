@@ -33,7 +33,8 @@ from zarathustra.sdk.publishing.flow import prepare_publication
 from zarathustra.sdk.publishing.folders import load_project
 from zarathustra.store.unixfs import compute_cid
 
-pytest_plugins = ["tests.kit.chain.anvil_fixture"]
+pytest_plugins = ["tests.kit.chain.anvil_fixture", "tests.kit.in_process_scoring"]
+pytestmark = pytest.mark.usefixtures("in_process_scoring")
 
 ABOUT = {"title": "A line", "description": "Find its slope.", "tags": ["toy"]}
 CORRECTED = """

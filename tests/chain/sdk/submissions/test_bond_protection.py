@@ -31,7 +31,8 @@ from zarathustra.sdk.submissions.tickets import TicketFolder
 from zarathustra.sdk.training.starter_kit import pull_project
 from zarathustra.store.unixfs import compute_cid
 
-pytest_plugins = ["tests.kit.chain.anvil_fixture"]
+pytest_plugins = ["tests.kit.chain.anvil_fixture", "tests.kit.in_process_scoring"]
+pytestmark = pytest.mark.usefixtures("in_process_scoring")
 
 BAD, FAIR, GOOD, BEST = map(build_model, (2, 0.7, 0.5, 0.1))
 

@@ -28,7 +28,7 @@ from zarathustra.sdk.submissions.progress import fetch_progress
 from zarathustra.sdk.submissions.tickets import TicketFolder
 from zarathustra.store.unixfs import compute_cid
 
-pytest_plugins = ["tests.kit.chain.anvil_fixture"]
+pytest_plugins = ["tests.kit.chain.anvil_fixture", "tests.kit.in_process_scoring"]
 
 RATE = 2 * 10**11
 CAPPED = replace(LINE_TERMS, reward_rule=RewardRule.CAPPED, reward_rate=RATE, max_reward=ETHER, pool=3 * ETHER)
@@ -96,6 +96,7 @@ async def test_dry_run_predicts_a_capped_miss_and_a_capped_win_and_both_verify(m
     [(0.125, False, Outcome.UNREVEALED), (0.125, True, Outcome.NONE), (0.02, False, Outcome.NONE)],
 )
 @on_unsealed_contracts
+@pytest.mark.usefixtures("in_process_scoring")
 async def test_overtaken_model_stays_private_if_the_cap_halves_its_reward(
     market, client, tmp_path, loss, accepts_cap, outcome
 ):
@@ -130,6 +131,7 @@ async def test_unchecked_overtaken_model_stays_private_only_if_the_cap_is_used_u
     assert (await market.reader.fetch_submission(1, index)).outcome is outcome
 
 
+@pytest.mark.usefixtures("in_process_scoring")
 async def test_no_bond_is_paid_if_a_win_during_the_command_halves_the_reward(market, client, tmp_path):
     tickets, model = TicketFolder(tmp_path / "tickets"), build_model(0.125)
     await open_project(market, measured=0.25)

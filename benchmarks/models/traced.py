@@ -20,7 +20,7 @@ from zarathustra.authoring.language.base import TransformersDecoder
 from zarathustra.authoring.language.traced import select_logits
 from zarathustra.converters.modules import convert_module
 from zarathustra.formats.architecture import parse_architecture
-from zarathustra.formats.decoder.cached_graph import derive_cached_graph
+from zarathustra.formats.cached_graph import derive_cached_graph
 from zarathustra.formats.measures import WORK_PER_SECOND
 from zarathustra.formats.token_budget import Budget, compute_graph_work
 from zarathustra.formats.work import Effort, compute_work
@@ -44,7 +44,8 @@ def main() -> None:
     decoder = open_project_decoder(architecture, converted.weights, converted.base, max_length=length)
     prompts = np.random.default_rng(0).integers(1000, size=(PROMPTS, PROMPT_TOKENS)).tolist()
     answers = []
-    for name, backend in {"cache": decoder, "transformers": TransformersDecoder(model.float())}.items():
+    backends: dict[str, Any] = {"cache": decoder, "transformers": TransformersDecoder(model.float())}
+    for name, backend in backends.items():
         started = time.process_time()
         answers.append(backend.generate(prompts, [NEW_TOKENS] * PROMPTS, [STOP_TOKEN]))
         print(f"{name}: {time.process_time() - started:.2f} s for {sum(map(len, answers[-1]))} tokens", flush=True)

@@ -27,7 +27,7 @@ Its `evaluate` gets `data` only if that file has other arrays too.
 
 An `evaluator/13` on an `architecture/6` also declares the most tokens in a round and in one text, which set its price.
 SAMPLES is then the number of texts in a call, and CALLS the number of passes through the model. On a traced language
-model, the same declaration makes operators run the graph with a key-value cache (see `decoder.cached_graph`).
+model, the same declaration makes operators run the graph with a key-value cache (see `cached_graph`).
 
 The first character tells Python from JSON, because every JSON evaluator starts with a brace.
 """

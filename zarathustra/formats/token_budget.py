@@ -5,7 +5,8 @@ from typing import Final, NamedTuple
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.formats.architecture import Architecture
-from zarathustra.formats.decoder.cached_graph import CachedGraph, derive_cached_graph
+from zarathustra.formats.cached_graph import CachedGraph, derive_cached_graph
+from zarathustra.formats.cached_graph_prices import price_graph
 from zarathustra.formats.decoder.config import DecoderConfig
 from zarathustra.formats.decoder.work import (
     TokenPrices,
@@ -13,7 +14,6 @@ from zarathustra.formats.decoder.work import (
     compute_new_token_work,
     compute_step_work,
     compute_token_work,
-    price_graph,
 )
 from zarathustra.formats.language_model import PinnedModel
 

@@ -34,7 +34,7 @@ from zarathustra.core.findings import Finding
 from zarathustra.core.reasons import Reason
 from zarathustra.files.user_files import write_file
 from zarathustra.formats.architecture import Architecture, parse_architecture
-from zarathustra.formats.decoder.cached_graph import derive_cached_graph
+from zarathustra.formats.cached_graph import derive_cached_graph
 from zarathustra.formats.token_budget import Budget, compute_graph_work
 from zarathustra.formats.work import Effort
 from zarathustra.scoring.language.backends import GraphShape

@@ -6,9 +6,8 @@ The estimates hold for any entry, and assume that texts share no prefix.
 from typing import Final, NamedTuple
 
 from zarathustra.formats.decoder.adapter import count_adapter_weights
-from zarathustra.formats.decoder.cached_graph import CachedGraph, Stage
 from zarathustra.formats.decoder.config import DecoderConfig
-from zarathustra.formats.ops.float32_prices import CALL, ELEMENT, FUNCTION, LANES, ROW
+from zarathustra.formats.ops.float32_prices import CALL, ELEMENT, FUNCTION
 
 MIN_RANK: Final = 32  # a smaller rank takes as long, because the kernels compute this many outputs together
 STREAMED_WEIGHT: Final = 12  # to read a weight from memory, which a step does however few texts it has
@@ -16,8 +15,6 @@ STREAMED_CACHE: Final = 24  # to read a float of the cache, which each text of a
 CACHED_ATTENTION: Final = 2  # for a multiply-add of attention, where many rows read the same keys
 LAYER_CALLS: Final = 32  # to bind a layer's kernels again, because a text has ended, and to call them
 STEP_CALLS: Final = 40  # to prepare a pass and read its result
-BINDING_CALLS: Final = 4  # to bind a node's result or input again in the float32 engine, because a text has ended
-EXCHANGES: Final = 3  # copies of a value that enters or leaves a stage of a traced model
 
 
 class TokenPrices(NamedTuple):
@@ -58,25 +55,3 @@ def compute_step_work(config: DecoderConfig, rank: int) -> int:
     weights = config.layer_weights + config.vocabulary * config.hidden_size
     adapter_weights = 2 * count_adapter_weights(config, max(rank, MIN_RANK))  # they have 32 bits
     return STREAMED_WEIGHT * (weights + adapter_weights) + CALL * (STEP_CALLS + LAYER_CALLS * config.layers)
-
-
-def price_graph(graph: CachedGraph, length: int) -> TokenPrices:
-    """Return the prices of a traced model with a cache, for texts of up to `length` tokens."""
-    token = sum(map(_compute_stage_work, graph.stages)) + graph.vocabulary * (ELEMENT + FUNCTION)
-    streamed = 0
-    for attention in graph.attentions:
-        heads = attention.query_width // attention.head_size
-        padded_size = attention.head_size + -attention.head_size % LANES
-        token += heads * (length * (CACHED_ATTENTION * padded_size + FUNCTION) + 8 * ROW)
-        token += EXCHANGES * ELEMENT * 2 * (attention.query_width + attention.key_width)
-        streamed += STREAMED_CACHE * length * 2 * attention.key_width
-    nodes = [node for stage in graph.stages for node in stage.nodes]
-    binding = BINDING_CALLS * sum(1 + len(node.sources) for node in nodes)
-    tables = len(graph.body_tables) + len(graph.head_tables)
-    calls = STEP_CALLS + LAYER_CALLS * len(graph.attentions) + EXCHANGES * tables + binding
-    step = sum(node.batch_work for node in nodes) + CALL * calls
-    return TokenPrices(token, token + streamed, step, graph.cached_tokens, graph.max_rows)
-
-
-def _compute_stage_work(stage: Stage) -> int:
-    return sum(node.work for node in stage.nodes) + EXCHANGES * ELEMENT * stage.exchanged_elements

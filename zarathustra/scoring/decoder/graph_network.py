@@ -9,7 +9,7 @@ from typing import Any
 import numpy as np
 from numpy.typing import NDArray
 
-from zarathustra.formats.decoder.cached_graph import CachedAttention, CachedGraph, Stage, Table
+from zarathustra.formats.cached_graph import CachedAttention, CachedGraph, Stage, Table
 from zarathustra.formats.parameters import Tensors
 from zarathustra.scoring.decoder.batches import Capacity
 from zarathustra.scoring.decoder.kernels import LOGIT_CHUNK, SLOT_BLOCK, Cache, Integers, Rows

@@ -5,8 +5,8 @@ from pathlib import Path
 from typing import Any, Final
 
 from zarathustra.formats.architecture import Architecture
+from zarathustra.formats.cached_graph import derive_cached_graph
 from zarathustra.formats.decoder.adapter import parse_adapter
-from zarathustra.formats.decoder.cached_graph import derive_cached_graph
 from zarathustra.formats.language_model import PinnedModel
 from zarathustra.formats.parameters import Tensors, get_adapter_rules, parse_model
 from zarathustra.formats.token_budget import CACHE_BYTES

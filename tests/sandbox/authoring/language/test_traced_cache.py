@@ -12,7 +12,7 @@ from zarathustra.authoring.language.traced import select_logits
 from zarathustra.converters.modules import convert_module
 from zarathustra.core.errors import Invalid
 from zarathustra.formats.architecture import parse_architecture
-from zarathustra.formats.decoder.cached_graph import derive_cached_graph
+from zarathustra.formats.cached_graph import derive_cached_graph
 from zarathustra.formats.parameters import parse_model
 from zarathustra.formats.token_budget import Budget, compute_graph_work, validate_graph_budget
 from zarathustra.scoring.decoder.decoder import BatchDecoder

@@ -360,7 +360,7 @@ def _describe_preflight(tried: Preflight, measure: Measure) -> dict[str, str]:
         f"{name} {'has no score' if score is None else show(score)}" for name, score in tried.untrained.items()
     ]
     rows = {
-        "evaluator": f"deterministic; the baseline's {measure.name} is {scores} over {tried.drawings} seeds"
+        "evaluator": f"deterministic; the baseline's {measure.name} is {scores} on {tried.drawings} seeds"
         if tried.drawings > 1
         else f"deterministic; the baseline's {measure.name} is {show(low)}; it is slow, so only one seed was tried",
         "untrained": ", ".join(untrained),

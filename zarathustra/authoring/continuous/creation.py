@@ -169,8 +169,8 @@ async def _create(
         **describe_scoring(spec, prepared, scores, shown_cost),
         **describe_terms(terms, spec, baseline, offer),
         **unused,
+        **_review_packages(prepared, findings),
     }
-    notes |= _review_packages(prepared, findings)
     findings += check_baseline(prepared.trial, scores, terms)
     options.progress("searching for rare failures")
     cliffs = check_cliffs(artefacts, terms, baseline)

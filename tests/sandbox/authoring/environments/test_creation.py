@@ -175,11 +175,12 @@ def save_and_load(kit, model, path, venv):
 def test_saved_model_without_its_statistics_is_refused(kit, make, owner, tmp_path):
     for venv, message in (
         (None, "trained with VecNormalize"),
-        (make(), "trained with VecNormalize"),
         (kit.VecNormalize(kit.DummyVecEnv([make])), "VecNormalize is new"),
     ):
         with pytest.raises(Invalid, match=message):
             create(tmp_path / "project", save_and_load(kit, owner, tmp_path, venv), make)
+    (finding,) = read_trained_policy(save_and_load(kit, owner, tmp_path, make()))[1]
+    assert (finding.rule, "trained with VecNormalize" in finding.message) == ("lost-statistics", True)
 
 
 def test_saved_off_policy_model_is_refused_only_with_new_statistics(kit, make, tmp_path):

@@ -109,10 +109,10 @@ async def _create(
         decide(findings, options.accepted)
     inherited = await inherit_baseline(module, example, file, options, network, connect)
     options = inherited.options
-    findings += inherited.findings
+    about = write_metadata(folder, file, options)
+    findings += [*inherited.findings, *check_for_secret(METADATA, about, Rule.SECRET_IN_CODE)]
     validate_evaluator(file, options)
     selection = None if options.packages is None else Selection(options.packages, file.path)
-    about = write_metadata(folder, file, options)
     offer = await fetch_offer(options.reward, options.duration, network, connect)
 
     options.progress("converting the module")

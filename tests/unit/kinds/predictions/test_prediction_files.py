@@ -420,9 +420,9 @@ def test_summary_names_the_rounded_baseline_that_its_prize_rule_starts_from(tmp_
     published = draft.measure.format_value(parse_metadata(draft.artefacts.metadata).baseline_score)
     exact = draft.measure.format_value(draft.estimates[-1].score)
     assert published != exact
-    assert f"starts from {published}, " in draft.describe_gains()
-    assert f"its exact score, {exact}." in draft.describe_gains()
-    assert "starts from" not in build(tmp_path, solution, is_invited=True).describe_gains()
+    assert f"is published as {published}." in draft.describe_gains()
+    assert f"from the exact {exact}, " in draft.describe_gains()
+    assert "is published as" not in build(tmp_path, solution, is_invited=True).describe_gains()
 
 
 def test_written_folder_loads_with_its_files_but_has_no_model_to_predict_with(tmp_path):

@@ -110,5 +110,5 @@ def describe_provable_gain(prompts: int, rounds: int) -> str:
     for points in GAINS_IN_POINTS:
         gains = [compute_proven_gain(draw_scores(0.5), draw_scores(0.5 + points / 100)) for _ in range(SIMULATED_TESTS)]
         if sum(gain > 0 for gain in gains) >= USUAL_WINS:
-            return f"a model that rises from 50 % to {50 + points} % proves a gain in about nine of ten tests"
-    return "even a model that rises from 50 % to 100 % often proves no gain, so shorten the tasks"
+            return f"going from 50 % to {50 + points} % right answers proves a gain in about nine of ten tests"
+    return "even going from 50 % to 100 % right answers often proves no gain, so shorten the tasks"

@@ -15,8 +15,8 @@ import pyarrow as pa
 
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
-from zarathustra.datasets.tables.memory import require_allowance
 from zarathustra.datasets.tables.table import refuse
+from zarathustra.files.memory import require_allowance
 from zarathustra.files.reading import read_file
 
 COMPRESSED_ENDINGS: Final = frozenset({".gz", ".bz2", ".xz", ".zst", ".zip"})

@@ -1,11 +1,13 @@
-"""Reads a file up to a size limit, and recognizes common file types for error messages."""
+"""Reads a file up to a size limit, translates readers' errors, and recognizes common file types for error messages."""
 
 import re
+from collections.abc import Iterator
+from contextlib import contextmanager
 from difflib import get_close_matches
 from pathlib import Path
 from typing import Final
 
-from zarathustra.core.errors import Invalid
+from zarathustra.core.errors import Invalid, ZarathustraError
 from zarathustra.core.reasons import Reason
 
 # Magic bytes of model files that contain their own architecture.
@@ -68,6 +70,23 @@ def _suggest_similar_file(path: Path) -> str:
     names = [one.name for one in path.parent.iterdir()]
     near = [name for name in names if name.lower().startswith(path.name.lower())] or get_close_matches(path.name, names)
     return f"; did you mean {near[0]!r}?" if near else ""
+
+
+@contextmanager
+def translate_read_errors(subject: str, *, reason: Reason = Reason.BAD_DATA, **details: object) -> Iterator[None]:
+    """Raise Invalid(`reason`) for whatever a library raises while it reads a user's file.
+
+    No library documents what a damaged file makes it raise, so every exception counts. `subject` names the content, as
+    in "the table".
+    """
+    try:
+        yield
+    except ZarathustraError:
+        raise
+    except MemoryError as error:
+        raise Invalid(reason, f"there is not enough memory to read {subject}", **details) from error
+    except Exception as error:
+        raise Invalid(reason, f"cannot read {subject}: {str(error)[:200] or 'it is damaged'}", **details) from error
 
 
 def describe_content(content: bytes, *, is_binary: bool = False) -> str:

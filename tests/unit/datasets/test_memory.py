@@ -12,8 +12,9 @@ from pyarrow import feather, parquet
 from zarathustra.core.config_files import parse_toml
 from zarathustra.core.errors import Invalid
 from zarathustra.datasets.sources import load_cells
-from zarathustra.datasets.tables import arrow_files, memory
+from zarathustra.datasets.tables import arrow_files
 from zarathustra.datasets.tables.table import find_column
+from zarathustra.files import memory
 from zarathustra.kinds.previews.parquet import read_parquet_head
 
 ZEROS = np.zeros(1_000_000)
@@ -53,7 +54,7 @@ def test_file_that_expands_beyond_its_allowance_is_refused(tmp_path, monkeypatch
     monkeypatch.setattr(memory, "BASE_BYTES", 1 << 20)  # so that the test itself needs little memory
     with (path := tmp_path / "table").open("wb") as file:
         WRITERS[kind](file)
-    with pytest.raises(Invalid, match=r"KiB, but its table would take more than \d+ MiB"):
+    with pytest.raises(Invalid, match=r"KiB, but reading it would take more than \d+ MiB"):
         load_cells(path, ["y"])
 
 

@@ -20,7 +20,6 @@ from zarathustra.datasets.tables.decoded_sizes import (
     count_file_bytes,
     require_small_batches,
 )
-from zarathustra.datasets.tables.memory import require_allowance
 from zarathustra.datasets.tables.table import (
     MAX_CELLS,
     RawTable,
@@ -30,6 +29,7 @@ from zarathustra.datasets.tables.table import (
     refuse,
     sample_row_mask,
 )
+from zarathustra.files.memory import require_allowance
 
 PARQUET_ENDINGS: Final = frozenset({".parquet", ".parq", ".pq"})
 BATCH_ROWS: Final = 1 << 14

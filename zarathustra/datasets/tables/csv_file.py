@@ -32,8 +32,8 @@ from zarathustra.datasets.tables.layout import (
     repair_header,
     select_data,
 )
-from zarathustra.datasets.tables.memory import CELL_BYTES, require_allowance
 from zarathustra.datasets.tables.table import RawTable, Request, clean_text, refuse
+from zarathustra.files.memory import CELL_BYTES, require_allowance
 
 DELIMITERS: Final = (",", ";", "\t", "|", " ")
 BLOCK_BYTES: Final = 1 << 20

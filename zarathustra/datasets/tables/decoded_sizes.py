@@ -13,7 +13,7 @@ import pyarrow.compute as pc
 from numpy.typing import NDArray
 from pyarrow import parquet, types
 
-from zarathustra.datasets.tables.memory import CELL_BYTES, compute_allowance, require_allowance
+from zarathustra.files.memory import CELL_BYTES, compute_allowance, require_allowance
 
 SHORTEN: Final = "If that is right, shorten its longest values, or save it as CSV"
 TEXT: Final = "BYTE_ARRAY"

@@ -10,8 +10,8 @@ import numpy as np
 
 from zarathustra.core.decoding import decode_unicode
 from zarathustra.datasets.tables.arrow_files import read_mapping
-from zarathustra.datasets.tables.memory import MAX_EXPANSION
 from zarathustra.datasets.tables.table import MAX_CELLS, RawTable, Request, refuse
+from zarathustra.files.memory import MAX_EXPANSION
 
 
 def read_json(content: bytes, request: Request) -> RawTable:

@@ -23,8 +23,8 @@ from zarathustra.datasets.tables.layout import (
     parse_header,
     select_data,
 )
-from zarathustra.datasets.tables.memory import build_expansion_error, compute_allowance
 from zarathustra.datasets.tables.table import RawTable, Request, clean_text, import_optional, refuse
+from zarathustra.files.memory import build_expansion_error, compute_allowance
 
 Rows = Sequence[tuple[int, list[Any]]]  # row numbers and typed values
 

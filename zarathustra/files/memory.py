@@ -1,4 +1,8 @@
-"""Limits the memory into which a table file may expand, so that a small file cannot take gigabytes."""
+"""The one cap on the memory into which a user's file may expand, so that a small file cannot take gigabytes.
+
+A reader works out what it would allocate from the file's own headers, and asks before it allocates. Unlike a limit on
+the process, that works on every operating system, and refuses the file at once.
+"""
 
 from typing import Final
 
@@ -23,5 +27,5 @@ def require_allowance(needed_bytes: int, file_bytes: int, advice: str = UNPACK) 
 
 
 def build_expansion_error(allowance: int, file_bytes: int, advice: str) -> Invalid:
-    why = f"the file has {-(-file_bytes // 1024):,} KiB, but its table would take more than {allowance >> 20:,} MiB"
+    why = f"the file has {-(-file_bytes // 1024):,} KiB, but reading it would take more than {allowance >> 20:,} MiB"
     return Invalid(Reason.OVERSIZE, f"{why}. {advice}").with_own_remedy()

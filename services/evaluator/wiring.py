@@ -31,7 +31,7 @@ from zarathustra.sandbox.support import announce_missing_landlock, find_seccomp_
 from zarathustra.scoring.bases import get_base_folder
 from zarathustra.scoring.evaluation import build_jobs, evaluate
 from zarathustra.scoring.float32.native import load_kernels
-from zarathustra.scoring.owner_code.libraries import list_untested_libraries, score_or_abstain
+from zarathustra.scoring.owner_code.libraries import find_untested_libraries, score_or_abstain
 from zarathustra.scoring.pool import GetPriority, ScorerPool
 from zarathustra.scoring.provenance import describe_platform
 from zarathustra.scoring.scorer import CUDA_WORKER, PINNED_WORKER, Scorer
@@ -60,7 +60,7 @@ async def start(settings: Settings, runtime: Runtime, *, scorer_class: type[Scor
         runtime.log.error("No compiled kernels fit this machine, so the engine float32 is not offered")
         engines = [engine for engine in engines if ENGINE_SPECS[engine].is_legacy]
     runtime.log.info("Engines chosen", engines=engines, kernels=kernels)
-    if untested := list_untested_libraries():
+    if untested := find_untested_libraries():
         runtime.log.warning("Untested libraries: no verdict will be given if an owner's code fails", found=untested)
     me = Replica(secrets.token_hex(8), f"{VERSION}; {' '.join(engines)}; {describe_platform()}", settings.workers)
     async with (

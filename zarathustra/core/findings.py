@@ -678,6 +678,12 @@ class Rule(StrEnum):
         Reason.BAD_EVALUATOR,
         "Another version of Python gives other scores.",
     )
+    UNTESTED_VERSIONS = (
+        "untested-versions",
+        Level.OBJECTION,
+        Reason.BAD_SETTING,
+        "This machine has another version of Python, or of a library of the evaluator, than operators have.",
+    )
     KERNEL_DEPENDENT_SCORES = (
         "kernel-dependent-scores",
         Level.WARNING,
@@ -1017,6 +1023,12 @@ class Rule(StrEnum):
         Level.WARNING,
         Reason.BOND_AT_RISK,
         "The project has a gate, or needs a sandbox that this machine lacks, so the model was not tried.",
+    )
+    DRY_RUN_VERSIONS = (
+        "dry-run-versions",
+        Level.WARNING,
+        Reason.BAD_SETTING,
+        "The dry run has used another version of Python, or of a library of the evaluator, than operators have.",
     )
     UNSURE_WIN = (
         "unsure-win",

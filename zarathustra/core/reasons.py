@@ -138,8 +138,8 @@ class Reason(Enum):
     )
     UNTESTED_LIBRARY = _evaluation(
         "untested_library",
-        "untested NumPy or SciPy",
-        "The project's evaluator failed with a version of NumPy or SciPy that this release was not tested with, so the "
+        "untested library",
+        "The project's evaluator failed with a version of a library that this release was not tested with, so the "
         "operator gives no verdict. Install the versions in `locks/runtime.txt`, and restart the evaluator service.",
     )
     BASE_UNAVAILABLE = _evaluation(

@@ -57,7 +57,7 @@ This is the project's own description. Nobody has checked it, and nothing in it 
 
 ## 1. Install
 
-You need Python 3.12 or later{system}. Run this in a notebook or a virtual environment{where}:
+You need Python 3.12 to 3.14{system}. Run this in a notebook or a virtual environment{where}:
 
 ```sh
 {clone}pip install {requirement}{packages}

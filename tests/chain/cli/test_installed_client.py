@@ -66,7 +66,8 @@ def test_client_scores_in_the_sandbox(python: Path, tmp_path: Path) -> None:
     check_python_evaluator(python, tmp_path)
 
 
-def test_client_scores_in_the_sandbox_on_the_newest_python_with_the_newest_libraries(tmp_path: Path) -> None:
+def test_check_objects_on_the_newest_python_but_scores_in_the_sandbox(tmp_path: Path) -> None:
+    """uv ignores the upper limit of the wheel's Python versions, and compiles ckzg."""
     (wheel := tmp_path / Path(WHEEL_PATH).name).write_bytes(build_wheel())
     try:
         python = create_environment(tmp_path / "environment", install_python(NEWEST_PYTHON), [str(wheel)])
@@ -76,10 +77,14 @@ def test_client_scores_in_the_sandbox_on_the_newest_python_with_the_newest_libra
 
 
 def check_python_evaluator(python: Path, folder: Path) -> None:
-    run = partial(subprocess.check_output, cwd=folder, env={"HOME": str(folder)}, text=True, timeout=STEP_SECONDS)
-    program = python.with_name("zarathustra")
-    run([program, "project", "init", "line", "--python"])
-    assert "deterministic" in run([program, "project", "check", "line"])
+    """Check a project with a NumPy that operators lack, which is the case in all of this file's environments."""
+    environment, program = {"HOME": str(folder)}, python.with_name("zarathustra")
+    run = partial(subprocess.run, cwd=folder, env=environment, capture_output=True, text=True, timeout=STEP_SECONDS)
+    run([program, "project", "init", "line", "--python"], check=True)
+    refused = run([program, "project", "check", "line"])
+    assert refused.returncode
+    assert "untested-versions" in refused.stderr
+    assert "deterministic" in run([program, "project", "check", "line", "--accept", "untested-versions"]).stdout
 
 
 async def test_client_trains_converts_enters_and_wins(python: Path, network: Network, tmp_path: Path) -> None:  # noqa: F811

@@ -44,6 +44,7 @@ from zarathustra.scoring.scorer import Scorer
 from zarathustra.sdk.bases import prepare_pinned_base
 from zarathustra.sdk.evaluation.clipping import check_clipping
 from zarathustra.sdk.evaluation.holdout import validate_test_set
+from zarathustra.sdk.evaluation.library_versions import warn_of_versions
 from zarathustra.sdk.evaluation.preflight import score_in_process
 from zarathustra.sdk.evaluation.text_samples import TextSample, label_samples, sample_completions
 from zarathustra.sdk.evaluation.unsandboxed import NEEDS_TRUST, NOT_SANDBOXED, has_sandbox, score_unsandboxed
@@ -111,7 +112,7 @@ class Trial:
         usage: The model's size and computing cost, compared with the project's limits if its architecture is open.
         late_place: After the release, the `place` that the model would have had among a competition's `entrants`.
         best_reward: What a perfect model would earn now in a continuous project.
-        findings: A wasted bond or fee, clipped losses, the cap, noise, no sandbox, or missing funds.
+        findings: A wasted bond or fee, clipped losses, the cap, noise, no sandbox, other versions, or missing funds.
         next_step: In a project with a goal, a sentence on what the next halving or step from the champion earns.
         cap_loss: The expected share of the reward, from 0 to 1, that the cap takes because its progress is paid for.
         examples: In a text project, a few new prompts with the owner's answers and your model's completions.
@@ -204,8 +205,9 @@ async def try_model(reader: Reader, project_id: ProjectId, parameters: bytes, *,
     if artefacts.spec.is_competition:
         trial = await _try_in_competition(reader, project_id, project, artefacts, request)
     else:
-        with reporting_progress("trying your model against the champion"):
+        with reporting_progress("trying your model against the champion"), warn_of_versions(request.evaluator) as found:
             trial = await _try_against_champion(project, artefacts, request, trust_owner=trust_owner)
+        trial = replace(trial, findings=(*trial.findings, *found))
         reward, token = predict_reward(project, trial), await reader.tokens.fetch(project.params.token)
         record.save_dry_run(compute_cid(parameters), trial.outcome, reward)
         if trial.outcome in LOSES_BOND:

@@ -11,6 +11,7 @@ from zarathustra.core.formatting.dates import format_date
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Seed
 from zarathustra.sdk.competitions.host.hosting import validate_download_time
+from zarathustra.sdk.evaluation.library_versions import check_versions
 from zarathustra.sdk.evaluation.preflight import (
     CompetitionPreflight,
     OpenScorer,
@@ -94,6 +95,7 @@ async def check_contents(
     with collect_findings() as findings:
         report_step("searching the public files for secrets")
         findings.extend([*check_public_files(project.artefacts, project.test_set), *project.findings])
+        findings.extend(check_versions(project.artefacts.evaluator, Rule.UNTESTED_VERSIONS))
         validate_download_time(len(project.test_set), project.terms, block_seconds)
         found = find_measurements(project)
         if found is None:

@@ -18,6 +18,7 @@ from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Seed
 from zarathustra.runtime.version import VERSION
 from zarathustra.scoring.owner_code.consent import Consent
+from zarathustra.scoring.owner_code.libraries import find_untested_libraries, list_used_libraries
 from zarathustra.sdk.bases import prepare_pinned_base
 from zarathustra.sdk.evaluation.memorization import Recall, measure_memorization, validate_memorization
 from zarathustra.sdk.evaluation.power_analysis import Advice
@@ -113,5 +114,6 @@ def _name_record(project: LocalProject) -> str:
     files = project.artefacts
     scored = (files.architecture, files.evaluator, files.parameters, files.base, files.data, project.test_set)
     terms = replace(project.terms, dispute_blocks=0, attempt_blocks=0)
-    settings = (VERSION, platform.python_version(), terms, project.spec.metadata.has_raw_outputs)
+    untested = find_untested_libraries(list_used_libraries(files.evaluator))
+    settings = (VERSION, platform.python_version(), untested, terms, project.spec.metadata.has_raw_outputs)
     return sha256(repr((*settings, *(sha256(file).digest() for file in scored))).encode()).hexdigest()

@@ -198,7 +198,8 @@ class ChampionCheck:
             return NoScore.IMPOSSIBLE if isinstance(error, DryRunImpossibleError) else NoScore.FAILED
         self.reward = predict_reward(project, trial)
         if self.reward is None:
-            self.failure = f"the dry run ended with {trial.outcome.name}"
+            sentences = [f"the dry run ended with {trial.outcome.name}", *map(str, _list_version_warnings(trial))]
+            self.failure = ". ".join(sentences).removesuffix(".")
         return trial if _is_verdict_on_model(trial.outcome) else NoScore.FAILED
 
     async def _add_dry_run(
@@ -208,13 +209,17 @@ class ChampionCheck:
         trial = await self._make_dry_run(project_id, model)
         if isinstance(trial, NoScore):
             return replace(situation, dry_run=trial), []
-        advice = check_cap_loss(trial)
+        advice = [*check_cap_loss(trial), *_list_version_warnings(trial)]
         chance = trial.promotion_chance
         if trial.outcome is Outcome.IMPROVED and chance is not None and chance < LIKELY_WIN:
             advice.append(Finding(Rule.UNSURE_WIN, UNSURE_WIN.format(chance=chance)))
         if OTHER_FROZEN_WEIGHTS in trial.findings:
             advice.append(OTHER_FROZEN_WEIGHTS)
         return replace(situation, dry_run=trial.outcome, cap_loss=trial.cap_loss), advice
+
+
+def _list_version_warnings(trial: Trial) -> list[Finding]:
+    return [finding for finding in trial.findings if finding.rule is Rule.DRY_RUN_VERSIONS]
 
 
 def _describe_risk(rule: Rule, situation: Situation, project_id: ProjectId, failure: str) -> tuple[str, str]:

@@ -18,6 +18,7 @@ from zarathustra.core.errors import Invalid
 from zarathustra.core.findings import parse_accept
 from zarathustra.core.formatting.amounts import ETH
 from zarathustra.core.project import RewardRule
+from zarathustra.scoring.owner_code.libraries import TESTED_VERSIONS
 from zarathustra.sdk.evaluation import dry_runs, preflight
 from zarathustra.sdk.projects.folder import load_artefacts
 from zarathustra.sdk.publishing.check_report import CheckReport
@@ -62,7 +63,10 @@ async def test_saved_project_without_a_goal_is_published_pulled_and_dry_run(mark
     assert f"reward {ETH.format(trial.reward)} with these scores" in " ".join(str(trial).split())
     assert "warning" not in rows
     weights, _ = await convert_model(owner.reader, project_id, {"weight": torch.tensor([[1000.0]])})
-    assert "clipped" in describe_trial(await dry_runs.try_model(owner.reader, project_id, weights))["warning"]
+    monkeypatch.setitem(TESTED_VERSIONS, "numpy", ("0.1",))
+    warning = describe_trial(await dry_runs.try_model(owner.reader, project_id, weights))["warning"]
+    assert "clipped" in warning
+    assert "operators use numpy 0.1" in warning
 
     torch.nn.init.constant_(module.weight, 1000)
     other = torch.nn.Sequential(module, torch.nn.Tanh())

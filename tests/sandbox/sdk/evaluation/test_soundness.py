@@ -4,6 +4,7 @@ import json
 from contextlib import nullcontext
 from dataclasses import replace
 
+import numpy as np
 import pytest
 
 from devnet.example import load_artefacts
@@ -17,12 +18,14 @@ from zarathustra.formats.score_scale import ScoreScale
 from zarathustra.formats.spec import ProjectSpec
 from zarathustra.scoring.evaluation import build_jobs
 from zarathustra.scoring.jobs import ScoringJob
+from zarathustra.scoring.owner_code.libraries import TESTED_VERSIONS
 from zarathustra.scoring.owner_code.runner import OwnerCode
 from zarathustra.sdk.evaluation import preflight
 from zarathustra.sdk.evaluation.clipping import check_clipping
 from zarathustra.sdk.evaluation.soundness import SOLVES_NOTHING, _check_model_matters, validate_soundness
 from zarathustra.sdk.publishing.checking import check_contents
 from zarathustra.sdk.publishing.folders import LocalProject
+from zarathustra.sdk.publishing.measurements import find_measurements
 
 HEAD = "import numpy as np\nSAMPLES = 256\n{range}\ndef evaluate(model, rng):\n    x = {x}\n    y = model(x)[:, 0]\n"
 DRAWN, FIXED = (f"{source}.uniform(-2, 2, (SAMPLES, 1))" for source in ("rng", "np.random.default_rng(7)"))
@@ -94,6 +97,18 @@ async def test_baseline_that_meets_the_goal_is_refused_unless_that_is_meant(scor
     with pytest.raises(Refusal, match=r"already meets the goal.*goal-already-met"):
         decide(report.findings)
     assert decide(report.findings, {Rule.GOAL_ALREADY_MET})
+
+
+async def test_check_objects_to_another_numpy_and_is_not_reused_with_the_tested_one(score, tmp_path, monkeypatch):
+    monkeypatch.setenv("XDG_CONFIG_HOME", str(tmp_path))
+    project = LocalProject(tmp_path, build(f"{ERROR} + 0.01"), replace(TERMS, rounds=16))
+    with monkeypatch.context() as other_numpy:
+        other_numpy.setitem(TESTED_VERSIONS, "numpy", ("0.1",))
+        report = await check_contents(project, 12, open_scorer=lambda: nullcontext(score))
+        with pytest.raises(Refusal, match=rf"numpy {np.__version__}, but operators use numpy 0.1.*untested-versions"):
+            decide(report.findings)
+        assert find_measurements(project)
+    assert not find_measurements(project)
 
 
 async def test_declarative_project_that_nobody_can_win_is_refused(score):

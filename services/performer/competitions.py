@@ -14,6 +14,7 @@ from zarathustra.chain.calls import fetch_head
 from zarathustra.chain.events.history import ChainHistory
 from zarathustra.chain.holdout import HoldoutReader
 from zarathustra.chain.market import MarketReader
+from zarathustra.chain.nodes.answers import HistoryPruned
 from zarathustra.chain.nodes.rpc import Rpc
 from zarathustra.chain.operator_sender import HoldoutCall, HoldoutSender
 from zarathustra.chain.port import Deployment
@@ -68,7 +69,10 @@ class CompetitionWatcher:
         found = [one for one in new if market_of(one) in self._deployment.holdouts]
         if self._scanned is not None:
             first = BlockNumber(max(min(self._scanned, head) - REORG_BLOCKS, self._deployment.deployed_at))
-            found += await self._history.fetch_competitions_between(DISCOVERY_EVENTS, first, head)
+            try:
+                found += await self._history.fetch_competitions_between(DISCOVERY_EVENTS, first, head)
+            except HistoryPruned:  # after a long pause, any competition may have changed
+                found = [one for one in reversed(projects) if market_of(one) in self._deployment.holdouts]
         if self._registering:
             now_s = (await fetch_head(self._rpc)).timestamp_s
             found += [project_id for project_id, deadline in self._registering.items() if now_s >= deadline]

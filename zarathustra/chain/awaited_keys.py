@@ -31,7 +31,8 @@ class KeylessWins:
         self._deployment = deployment
         events = {market.address: market.abi.find_event("KeyAwaited") for market in deployment.markets.values()}
         topics = {address: event.hash for address, event in events.items() if event is not None}
-        self._logs = LogWindow(rpc, LogFilter(tuple(topics), tuple(set(topics.values())))) if topics else None
+        log_filter = LogFilter(tuple(topics), tuple(set(topics.values())))
+        self._logs = LogWindow(rpc, log_filter, skips_pruned=True) if topics else None
         self._done_since: dict[Place, int] = {}  # a win is read until no reorg can remove its key
 
     async def fetch_all(self) -> list[KeylessWin]:

@@ -12,6 +12,7 @@ from tests.kit.chain.ledger import build_bloom
 from tests.kit.derived import derive_bytes
 from zarathustra.chain import abi
 from zarathustra.chain.abi import Entry, Parameter, encode_arguments, encode_call, load_abi, to_snake_case
+from zarathustra.chain.nodes.answers import build_error
 from zarathustra.chain.operator_set import HEADER_LENGTH, SealedSet
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.events import AdministrationFact, AttestationFact, Fact, GovernanceFact, MarketFact
@@ -72,6 +73,17 @@ class ContractNode:
         self.put_view(abi.GOVERNANCE, "sealedSet", version, value=sealed)
         slots = [operator + (1).to_bytes(12) + bytes([1]) * 96 for operator in operators]
         self.codes["0x" + pointer.hex()] = bytes(HEADER_LENGTH) + b"".join(slots)
+
+    def prune_logs(self, before: int) -> None:
+        """Answer as `reth --full` does: with the error 4444, but only if a pruned block matches the query."""
+
+        def find_logs(query: dict[str, Any]) -> list[dict[str, Any]]:
+            logs = self._find_logs(query)
+            if any(int(log["blockNumber"], 16) < before for log in logs):
+                raise build_error({"code": 4444, "message": "pruned history unavailable"})
+            return logs
+
+        self.rpc.answers["eth_getLogs"] = find_logs
 
     def count_calls(self, method: str) -> int:
         return sum(call.method == method for call in self.rpc.calls)

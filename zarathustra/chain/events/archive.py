@@ -19,14 +19,13 @@ from zarathustra.chain.events.logs import (
     FIRST_SPAN,
     MAX_SPAN,
     PRUNED,
-    HistoryPruned,
     Log,
     LogFilter,
     Pace,
     parse_log,
     scan_spans,
 )
-from zarathustra.chain.nodes.answers import Refused
+from zarathustra.chain.nodes.answers import HistoryPruned, Refused
 from zarathustra.chain.nodes.quantities import format_data, format_quantity
 from zarathustra.chain.nodes.rpc import Rpc
 from zarathustra.core.keccak import keccak

@@ -4,8 +4,9 @@ from collections.abc import Mapping
 from typing import Any, Final
 
 from zarathustra.chain import abi
-from zarathustra.chain.events.logs import HistoryPruned, Log, LogFilter, Pace, scan_spans
+from zarathustra.chain.events.logs import Log, LogFilter, Pace, scan_spans
 from zarathustra.chain.events.window import OVERLAP_BLOCKS
+from zarathustra.chain.nodes.answers import HistoryPruned
 from zarathustra.chain.nodes.rpc import Rpc
 from zarathustra.chain.port import Deployment
 from zarathustra.core import events

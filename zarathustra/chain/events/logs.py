@@ -7,11 +7,11 @@ header shows that it has logs. A private chain never prunes, and most of its blo
 
 import re
 from collections.abc import AsyncIterator, Callable
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Any, Final, NamedTuple
 
 from zarathustra.chain.events.blooms import may_contain_any
-from zarathustra.chain.nodes.answers import Refused
+from zarathustra.chain.nodes.answers import HistoryPruned, Refused
 from zarathustra.chain.nodes.quantities import (
     format_data,
     format_quantity,
@@ -89,10 +89,6 @@ class LogFilter:
 
 class SuspectEmptyLogs(Retry):
     """A node returned no logs for a block whose bloom filter suggests that it has some."""
-
-
-class HistoryPruned(Refused):
-    """A node has pruned the logs at the start of a block range. It may still serve newer blocks."""
 
 
 class Span(NamedTuple):
@@ -272,6 +268,42 @@ def scan_spans(
     if rpc.keeps_all_logs:
         return _scan_private_chain(rpc, log_filter, first, last)
     return _scan_public_chain(rpc, log_filter, first, last, pace or Pace())
+
+
+async def scan_unpruned_spans(
+    rpc: Rpc, log_filter: LogFilter, first: BlockNumber, last: BlockNumber, *, pace: Pace
+) -> AsyncIterator[Span]:
+    """Yield logs as `scan_spans` does, but skip the blocks that the node has pruned.
+
+    Use it only if recent logs are useful without the older ones. Raises HistoryPruned if even block `last` is pruned.
+    """
+    while first <= last:
+        try:
+            async for span in scan_spans(rpc, log_filter, first, last, pace=pace):
+                yield span
+                first = BlockNumber(span.last + 1)
+        except HistoryPruned:
+            oldest = await _find_oldest_block(rpc, log_filter, first, last, pace)
+            if oldest == first:  # no block is left to skip, or the node contradicts itself
+                raise
+            first = oldest
+
+
+async def _find_oldest_block(
+    rpc: Rpc, log_filter: LogFilter, first: BlockNumber, last: BlockNumber, pace: Pace
+) -> BlockNumber:
+    """Return the oldest block of a range from which a scan can start, or else `last`.
+
+    This is a binary search, because the error of `reth --full` does not name that block.
+    """
+    while first < last:
+        middle = BlockNumber((first + last) // 2)
+        try:
+            await anext(scan_spans(rpc, log_filter, middle, last, pace=replace(pace)))
+            last = middle
+        except HistoryPruned:
+            first = BlockNumber(middle + 1)
+    return first
 
 
 async def _scan_private_chain(

@@ -4,7 +4,7 @@ from collections.abc import Sequence
 from typing import Final, NamedTuple
 
 from zarathustra.chain.calls import fetch_header
-from zarathustra.chain.events.logs import Log, LogFilter, Pace, scan_spans
+from zarathustra.chain.events.logs import Log, LogFilter, Pace, scan_spans, scan_unpruned_spans
 from zarathustra.chain.nodes.rpc import Rpc
 from zarathustra.core.reorgs import Header
 from zarathustra.core.types import BlockNumber
@@ -26,9 +26,11 @@ class LogWindow:
     """The recent logs that match a filter. Safe for concurrent use.
 
     After a reorg, and every RECHECK_BLOCKS, a full read covers all blocks that were not REORG_DEPTH deep at the last.
+    With `skips_pruned`, a read starts at the node's oldest logs, instead of raising HistoryPruned.
     """
 
-    def __init__(self, rpc: Rpc, log_filter: LogFilter) -> None:
+    def __init__(self, rpc: Rpc, log_filter: LogFilter, *, skips_pruned: bool = False) -> None:
+        self._scan = scan_unpruned_spans if skips_pruned else scan_spans
         self._rpc = rpc
         self._filter = log_filter
         self._pace = Pace()
@@ -43,9 +45,11 @@ class LogWindow:
             pace = Pace(pace.length, is_witnessed=False)  # no node prunes such recent blocks
         elif seen is not None:
             first = min(seen.checked_at, head.number) - REORG_DEPTH
-        logs = [log for log in (seen.logs if seen else ()) if oldest <= log.block_number < first]
-        async for span in scan_spans(self._rpc, self._filter, BlockNumber(max(first, oldest)), head.number, pace=pace):
-            logs += span.logs
+        scan = self._scan(self._rpc, self._filter, BlockNumber(max(first, oldest)), head.number, pace=pace)
+        spans = [span async for span in scan]
+        read_from = spans[0].first if spans else first  # later than `first` if the node has pruned blocks since
+        logs = [log for log in (seen.logs if seen else ()) if oldest <= log.block_number < read_from]
+        logs += [log for span in spans for log in span.logs]
         self._seen = _Snapshot(head, checked_at, logs)
         return logs
 

@@ -22,6 +22,7 @@ from typing import TYPE_CHECKING, Any, Final, Protocol, Self
 from yarl import URL
 
 from zarathustra.chain.nodes.answers import (
+    PRUNED_CODE,
     Call,
     CallReverted,
     Parse,
@@ -471,6 +472,8 @@ async def _exchange(http: HttpClient, address: str, body: bytes) -> Response:
 
 def _pick_failure(failures: Sequence[Retry]) -> Retry:
     """Choose the most informative of the endpoints' errors. An error response says more than a failed connection."""
+    # If one node reports pruning and another rejects a range, a shorter range can still succeed.
+    failures = sorted(failures, key=lambda failure: failure.details.get("code") == PRUNED_CODE)
     for reason in (Reason.LOW_BALANCE, Reason.RPC_ERROR, Reason.RATE_LIMITED):
         for failure in failures:
             if failure.reason is reason:

@@ -13,7 +13,7 @@ from typing import Final
 from zarathustra.chain import abi
 from zarathustra.chain.abi import Contract, decode_event, load_abi
 from zarathustra.chain.calls import LATEST, ViewCall, explain_reverts, fetch_head, fetch_views
-from zarathustra.chain.events.logs import Log, LogFilter, Pace, scan_spans
+from zarathustra.chain.events.logs import Log, LogFilter, Pace, scan_spans, scan_unpruned_spans
 from zarathustra.chain.nodes.answers import Refused
 from zarathustra.chain.nodes.rpc import Rpc
 from zarathustra.chain.port import Deployment
@@ -181,7 +181,9 @@ class BackingTracker:
 
     async def _scan_new_logs(self, head: BlockNumber) -> None:
         """Read the new logs. The last REORG_BLOCKS are read again each time."""
-        async for span in scan_spans(self._rpc, self._filter, self._next_block, head, pace=self._pace):
+        needs_all_logs = self._skipped is None  # the operators were not read from storage
+        scan = scan_spans if needs_all_logs else scan_unpruned_spans
+        async for span in scan(self._rpc, self._filter, self._next_block, head, pace=self._pace):
             for log in span.logs:
                 self._apply_log(log)
             self._next_block = BlockNumber(max(self._next_block, min(span.last + 1, head - REORG_BLOCKS)))

@@ -16,10 +16,9 @@ from zarathustra.chain.awaited_keys import KeylessWins
 from zarathustra.chain.calls import fetch_head
 from zarathustra.chain.deployments.addresses import format_address
 from zarathustra.chain.deployments.wiring import validate_deployment
-from zarathustra.chain.events.logs import HistoryPruned
 from zarathustra.chain.events.search import EventSearch
 from zarathustra.chain.gas_budget import LOW_TASKS, MIN_TASKS, fetch_gas_prices
-from zarathustra.chain.nodes.answers import Refused
+from zarathustra.chain.nodes.answers import HistoryPruned, Refused
 from zarathustra.chain.nodes.rpc import WRONG_CHAIN, HttpRpc
 from zarathustra.chain.operator_keys import OperatorKeysReader
 from zarathustra.chain.standing import Standing, fetch_standing

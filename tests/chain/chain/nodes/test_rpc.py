@@ -39,6 +39,16 @@ BROKEN: dict[str, Respond] = {
 }
 
 
+async def test_range_that_a_second_node_rejects_is_not_called_pruned() -> None:
+    async with (
+        serve(refuse_with({"code": 4444, "message": "pruned history unavailable"})) as pruned,
+        serve(refuse_with({"code": -32602, "message": "block range is too wide"})) as limited,
+        HttpRpc([pruned.url, limited.url]) as rpc,
+    ):
+        with pytest.raises(Retry, match="too wide"):
+            await rpc.call("eth_getLogs", {})
+
+
 @pytest.mark.parametrize("kind", BROKEN)
 async def test_call_fails_over_to_the_second_node(kind: str) -> None:
     async with (

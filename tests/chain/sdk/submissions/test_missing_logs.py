@@ -33,7 +33,7 @@ class SwitchedNode(Rpc):
         return await self.current.call_many(calls)
 
 
-@pytest.mark.parametrize("pruning", [Pruning.HIDDEN, Pruning.EMPTY])
+@pytest.mark.parametrize("pruning", Pruning)
 async def test_commit_whose_log_is_missing_is_not_paid_again(
     market: TestMarket, anvil: Anvil, pruning: Pruning
 ) -> None:

@@ -1,7 +1,7 @@
 """Tests that the keeper ends every claim and pays out every bond of the Holdout, without useless transactions."""
 
 import asyncio
-from collections.abc import AsyncIterator, Awaitable, Callable
+from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
 from contextlib import asynccontextmanager
 from dataclasses import dataclass, replace
 
@@ -23,6 +23,7 @@ from tests.kit.waiting import until
 from zarathustra.chain.calls import fetch_head
 from zarathustra.chain.events.scan import ChainScanner
 from zarathustra.chain.holdout import HoldoutContract
+from zarathustra.chain.nodes.answers import Call, HistoryPruned
 from zarathustra.chain.nodes.quantities import format_data
 from zarathustra.chain.operator_sender import HoldoutCall
 from zarathustra.chain.sealing import SealReader
@@ -164,6 +165,20 @@ async def test_continuous_project_costs_the_watcher_one_call(market: TestMarket)
     await watcher.discover(await market.reader.fetch_unfinished_ids(), head)
     assert [await watcher.poll(head), await watcher.poll(head)] == [{}, {}]
     assert methods == ["eth_call"]
+
+
+async def test_watcher_whose_last_block_is_pruned_reads_all_competitions_again(market: TestMarket) -> None:
+    async def prune(calls: Sequence[Call]) -> None:
+        if any(call.method == "eth_getLogs" for call in calls):
+            raise HistoryPruned("pruned history unavailable")
+
+    rpc = HookedRpc(market.rpc, before=prune)
+    watch = Watch(market, CompetitionWatcher(rpc, market.deployment, market.task_sender(KEEPER).holdout))
+    await watch.find_due()
+    competition = await claim_all(market, TRUE_GAIN)
+    head = await market.tasks.fetch_block_number()
+    await watch.watcher.discover(await market.reader.fetch_unfinished_ids(), head)
+    assert list(await watch.watcher.poll(head)) == [competition.project_id]
 
 
 async def test_keeper_closes_a_competition_without_claims_at_its_end(market: TestMarket) -> None:

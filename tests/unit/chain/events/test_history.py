@@ -310,6 +310,13 @@ async def test_rewards_older_than_the_dispute_window_are_not_searched(scene: Sce
     assert bool(await scene.market.fetch_withheld_rewards()) is is_found
 
 
+async def test_withheld_rewards_are_searched_from_the_oldest_block_of_a_pruned_node(scene: Scene) -> None:
+    withhold(scene.node, FIRST, RewardStatus.WITHHELD, block=79)
+    withhold(scene.node, SubmissionIndex(2), RewardStatus.WITHHELD, block=80)
+    scene.node.prune_logs(before=80)
+    assert await scene.market.fetch_withheld_rewards() == [WithheldRewardRef(PROJECT, SubmissionIndex(2), UNTIL)]
+
+
 def withhold(node: ContractNode, index: SubmissionIndex, status: RewardStatus, *, block: int = 90) -> None:
     """Record a reward as withheld in `block`, with `status` as its current state in the contract."""
     node.events.append((block, RewardWithheld(PROJECT, index, Wei(1), UNTIL)))

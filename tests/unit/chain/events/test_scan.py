@@ -8,8 +8,9 @@ from tests.kit.chain.contract_node import BLOCK_S, ContractNode
 from tests.kit.chain.deployment import DEPLOYMENT
 from tests.kit.chain.projects import OPENED_AT, PROJECT, TASK, store_task
 from tests.kit.chain.tasks import name_task
-from zarathustra.chain.events.logs import HistoryPruned, LogFilter, Pace, scan_spans
+from zarathustra.chain.events.logs import LogFilter, Pace, scan_spans
 from zarathustra.chain.events.scan import NO_PROJECT, ChainScanner
+from zarathustra.chain.nodes.answers import HistoryPruned
 from zarathustra.chain.nodes.quantities import format_data
 from zarathustra.core.errors import Retry
 from zarathustra.core.events import ChainEvent, Fact, MetadataChanged, OperatorJailed, Paused, TaskExpired

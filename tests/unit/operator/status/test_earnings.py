@@ -10,8 +10,8 @@ from tests.kit.chain.projects import store_task
 from tests.kit.chain.tasks import name_task
 from tests.kit.metrics import count
 from zarathustra.chain.deployments.addresses import format_address
-from zarathustra.chain.events.logs import HistoryPruned
 from zarathustra.chain.events.search import EventSearch
+from zarathustra.chain.nodes.answers import HistoryPruned
 from zarathustra.chain.reader import ChainTaskReader
 from zarathustra.chain.standing import Standing
 from zarathustra.chain.stored import OperatorRecord, OperatorStatus

@@ -11,7 +11,8 @@ from tests.kit.chain.deployment import DEPLOYMENT
 from tests.kit.chain.fake import build_stored_project
 from tests.kit.chain.fake_rpc import FakeRpc
 from zarathustra.chain.events.file_events import EventCursor
-from zarathustra.chain.events.logs import PRUNED, HistoryPruned
+from zarathustra.chain.events.logs import PRUNED
+from zarathustra.chain.nodes.answers import HistoryPruned
 from zarathustra.chain.stored import StoredProject
 from zarathustra.core.errors import Retry
 from zarathustra.core.events import SubmissionRevealed

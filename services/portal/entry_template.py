@@ -23,7 +23,13 @@ from zarathustra.formats.evaluators.data_set import DTYPES
 from zarathustra.formats.open_architecture import MAX_OUTPUT
 from zarathustra.formats.spec import ProjectSpec, SpecFile
 from zarathustra.formats.tensor_file import find_shapes, read_tensors
-from zarathustra.kinds.predictions.description import choose_form, compute_max_distance, describe_columns, list_classes
+from zarathustra.kinds.predictions.description import (
+    choose_form,
+    compute_max_distance,
+    compute_min_size,
+    describe_columns,
+    list_classes,
+)
 from zarathustra.store.port import ArtefactReader
 
 MAX_TEMPLATES: Final = 16  # cached; most have 40 kB, but an owner can make one of 4 MB
@@ -35,7 +41,8 @@ class EntryTemplate(msgspec.Struct, frozen=True, rename="camel"):
 
     `class_count` includes any spare number for unlisted classes. `columns` describes the file to a person, and
     `public_rows` are the leaderboard's row numbers. If the metric `is_ranked`, only the order of the numbers matters.
-    Numbers that are further than `max_distance` from the sample's get a warning.
+    Numbers that are further than `max_distance` from the sample's get a warning, as do those whose size is below
+    `min_size` or far below the sample's.
     """
 
     id_columns: tuple[str, ...]
@@ -48,6 +55,7 @@ class EntryTemplate(msgspec.Struct, frozen=True, rename="camel"):
     is_ranked: bool
     max_value: float
     max_distance: float | None
+    min_size: float | None
     rows: int
     columns: str
     public_rows: list[int]
@@ -109,6 +117,7 @@ def build_template(spec: ProjectSpec, public_inputs: bytes) -> EntryTemplate:
         max_value=MAX_OUTPUT * declared.output_specs[0].scale,
         is_ranked=metric.uses_ranks,
         max_distance=compute_max_distance(metric, declared.output_specs[0].scale),
+        min_size=compute_min_size(metric, declared.output_specs[0].scale),
         rows=rows,
         columns=describe_columns(setup, metric),
         public_rows=public_rows,

@@ -197,7 +197,7 @@ def parse_content(content: bytes, request: Request, path: Path) -> RawTable:
     if _NOT_A_TABLE.match(head) or (not is_wide and len(_BINARY.findall(head)) * 100 > len(head)):
         found = describe_content(content[:HEAD_BYTES], is_binary=True)
         raise refuse(f"found {found}; expected a table: CSV, Parquet, Feather, JSON, Excel or npz", path=path)
-    return split_csv(content, request)
+    return split_csv(content, request, path.name)
 
 
 @contextmanager

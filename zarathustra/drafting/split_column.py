@@ -12,6 +12,7 @@ import numpy as np
 import pyarrow as pa
 
 from zarathustra.core.errors import Invalid
+from zarathustra.core.formatting.spreadsheets import escape_cell, unescape_cell
 from zarathustra.core.reasons import Reason
 from zarathustra.datasets.class_folders import SPLIT_FILE
 from zarathustra.datasets.features import Rows, format_count
@@ -19,17 +20,18 @@ from zarathustra.datasets.sources import load_rows, read_cells
 from zarathustra.datasets.splits import Split, count_max_leaderboard_rows
 from zarathustra.datasets.tables.arrow_types import convert_to_text, convert_typed
 from zarathustra.datasets.tables.decimal_marks import infer_decimal_mark
-from zarathustra.datasets.tables.table import Request, Table, fold_name, refuse
-from zarathustra.datasets.tables.writing import encode_table
+from zarathustra.datasets.tables.formulas import escape_table, looks_escaped
+from zarathustra.datasets.tables.table import SPLIT_COLUMN, Request, Table, clean_text, fold_name, refuse
+from zarathustra.datasets.tables.writing import encode_csv, encode_parquet, fits_csv, infer_types
 from zarathustra.drafting.options import ID, Options
 from zarathustra.drafting.row_identity import combine_hashes, number_equal_rows
 from zarathustra.formats.preprocessing import Array, is_present
 
-SPLIT_COLUMN: Final = "zarathustra_split"
 ID_COLUMN: Final = "zarathustra_id"  # the ids that were generated for files of predictions
 FILE_COLUMN: Final = "file"  # in the split table of a folder
 SUBSETS: Final = ("train", "test", "leaderboard")
 TRAIN, TEST, LEADERBOARD = range(len(SUBSETS))
+EXCEL_ENCODING: Final = "utf-8-sig"  # Excel needs the byte order mark
 MAX_CHANGE: Final = 0.1  # of the rows, and of each side's size; more is another table, or another `holdout`
 
 
@@ -76,11 +78,18 @@ def add_folder_split(table: Table, folder: Path) -> Table:
     if not (path := folder / SPLIT_FILE).is_file():
         return table
     saved = load_rows(path, {FILE_COLUMN: "text", SPLIT_COLUMN: "text"})
-    marks = dict(zip(saved[FILE_COLUMN], saved[SPLIT_COLUMN], strict=True))
+    marks = {
+        _normalize_path(name or ""): mark for name, mark in zip(saved[FILE_COLUMN], saved[SPLIT_COLUMN], strict=True)
+    }
     if unknown := {fold_name(mark) for mark in marks.values() if mark} - set(SUBSETS):
         raise refuse(f"{SPLIT_COLUMN} is {min(unknown)[:30]!r}, and not {' or '.join(SUBSETS)}", path=path)
-    column = np.array([marks.get(name) for name in table.files], object)
+    column = np.array([marks.get(_normalize_path(name)) for name in table.files], object)
     return replace(table, columns={**table.columns, SPLIT_COLUMN: column})
+
+
+def _normalize_path(name: str) -> str:
+    """Return a text that is equal for a file's path and for the cell that was written for it."""
+    return unescape_cell(clean_text(escape_cell(name)))
 
 
 def require_own_split(options: Options) -> None:
@@ -141,7 +150,7 @@ def order_by_key(shuffled: Rows, keys: Array, *, is_time: bool) -> Rows:
 def encode_folder_split(files: Sequence[str], lines: Split) -> tuple[str, bytes]:
     """Return the suffix and content of a table with the side of each file. `lines` count the files from 1."""
     cells = pa.table({FILE_COLUMN: files, SPLIT_COLUMN: _mark_lines(1 + np.arange(len(files)), lines)})
-    return encode_table(cells, is_typed=False, encoding="utf-8-sig")
+    return ".csv", encode_csv(escape_table(cells), encoding=EXCEL_ENCODING)
 
 
 def _mark_lines(numbers: Rows, lines: Split) -> pa.Array:
@@ -173,8 +182,12 @@ def encode_split_table(source: Path | Any, lines: Split, options: Options) -> tu
         cells = cells.append_column(ID_COLUMN, pa.array(ids, mask=ids == 0))
     cells = cells.append_column(SPLIT_COLUMN, raw.cells[own] if own else _mark_lines(raw.lines, lines))
     decimal = options.decimal or infer_decimal_mark(raw, [*options.dropped, *options.id_columns, options.group or ""])
-    # Excel needs the byte order mark.
-    return encode_table(cells, is_typed=raw.is_typed, encoding="utf-8-sig", decimal=decimal)
+    if raw.is_typed:
+        return ".parquet", encode_parquet(cells, is_typed=True)
+    if fits_csv(cells) and not looks_escaped(cells):  # it would be read as an escaped split table of 0.12.0
+        return ".csv", encode_csv(cells, encoding=EXCEL_ENCODING, decimal=decimal)
+    keys = [name for name in names if any(_is_named(name, key) for key in (*options.id_columns, options.group or ""))]
+    return ".parquet", encode_parquet(infer_types(cells, keys, decimal), is_typed=False)
 
 
 def _prepare_for_csv(name: str, column: pa.ChunkedArray, options: Options) -> pa.ChunkedArray:

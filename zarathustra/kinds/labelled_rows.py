@@ -2,6 +2,7 @@
 
 from collections.abc import Iterator, Mapping
 from contextlib import suppress
+from dataclasses import replace
 from pathlib import Path, PurePosixPath
 from typing import Final
 
@@ -9,9 +10,11 @@ import numpy as np
 
 from zarathustra.core.decoding import NotUnicodeError
 from zarathustra.core.errors import Invalid
+from zarathustra.core.formatting.spreadsheets import unescape_cell
 from zarathustra.datasets.containers import TABLE_ENDINGS
 from zarathustra.datasets.features import take_rows
 from zarathustra.datasets.sources import MAX_TABLE_BYTES, parse_content
+from zarathustra.datasets.tables.formulas import unescape_table
 from zarathustra.datasets.tables.table import RawTable, Request
 from zarathustra.drafting.tensors import GROUP, INPUT, TARGET, list_extra_columns
 from zarathustra.formats.archives import list_archive, read_member
@@ -72,7 +75,7 @@ def _join_test_table(
     """Return the inputs that a public table has for the ids of labelled rows, and their first target."""
     metric = spec.evaluator.goals[0].definition
     sample_ids = load_template(setup, metric, spec.open_architecture, files[SAMPLE_SUBMISSION]).ids
-    ids = [sample_ids[number] for number in arrays[INPUT][:, 0].tolist()]
+    ids = [unescape_cell(sample_ids[number]) for number in arrays[INPUT][:, 0].tolist()]
     targets = arrays[TARGET].reshape(len(ids), -1)[:, 0]
     labels = np.array(setup.target.classes, object)[targets] if setup.target.classes else targets
     for raw in _iter_tables(files, "test"):
@@ -90,10 +93,14 @@ def _list_numbering(setup: PredictionFiles) -> tuple[str, ...]:
 
 
 def _iter_tables(files: Mapping[str, bytes], first: str) -> Iterator[RawTable]:
-    """Yield the largest tables among the host's files, starting with those that have `first` in their path."""
+    """Yield the largest tables among the host's files, starting with those that have `first` in their path.
+
+    They are unescaped, so that rows which 0.12.0 published with apostrophes are still recognized.
+    """
     archive = files.get(DATA_ARCHIVE, b"")
     members = list_archive(archive) if archive else []
     tables = [(name, size) for name, size in members if PurePosixPath(name.lower()).suffix in TABLE_ENDINGS]
     for name, _ in sorted(tables, key=lambda table: (first not in table[0].lower(), -table[1]))[:MAX_TABLES]:
         with suppress(Invalid, NotUnicodeError):  # any file may be published, whether or not it is a table
-            yield parse_content(read_member(archive, name, MAX_TABLE_BYTES), Request(()), Path(name))
+            raw = parse_content(read_member(archive, name, MAX_TABLE_BYTES), Request(()), Path(name))
+            yield replace(raw, cells=unescape_table(raw.cells))

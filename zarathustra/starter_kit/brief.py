@@ -118,9 +118,9 @@ is not on the Hub, first get its folder from the owner, and run `zarathustra bas
 
 FIXED_COMPETITION_FOLDER: Final = """\
 The folder has the architecture, the baseline's weights (`champion.safetensors`) and the training rows as the model
-sees them (`data.safetensors`). For a table, `train.csv` has the same rows in the same order, with column names
-and in their original units. The script holds out a validation split, keeps the weights that score best on it, and
-writes `{model}` next to itself. Change it, or write your own: any program that saves these tensors as
+sees them (`data.safetensors`). For a table, `train.csv` or `train.parquet` has the same rows in the same order,
+with column names and in their original units. The script holds out a validation split, keeps the weights that score
+best on it, and writes `{model}` next to itself. Change it, or write your own: any program that saves these tensors as
 safetensors will do."""
 
 OPEN_FOLDER: Final = """\

@@ -9,7 +9,7 @@ from zarathustra.kinds.table.files import CSV, write_table
 
 
 def write_csv(data: bytes, preprocessing: bytes) -> bytes:
-    """Return the rows of a data file as CSV. Raises Invalid if they are not a table."""
+    """Return the rows of a data file as CSV, escaped for spreadsheets. Raises Invalid if they are not a table."""
     ((name, content),) = write_table(data, preprocessing).items()
     if name == CSV:
         return content

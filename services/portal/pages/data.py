@@ -147,7 +147,7 @@ def list_tables(project: Project, preview: Preview) -> dict[str, str]:
     if not preview.table_name:
         return {}
     tables = {preview.table_name: "The training rows, with column names and in their original units"}
-    tables.setdefault("train.csv", "The same rows as CSV")
+    tables.setdefault("train.csv", "The same rows as CSV for spreadsheets, with an apostrophe before any formula")
     if project.test_data is DataSource.HIDDEN and project.competition and project.competition.test_set_digest:
         tables["test-set.csv"] = "The released test rows, with the same columns"
     return tables

@@ -1,7 +1,7 @@
 // Splits a CSV file into named columns of clean text, as zarathustra/datasets/tables/csv_file.py does.
 import { isNumber } from "./cells.js";
 import { decodeLeniently, decodeUnicode } from "./decoding.js";
-import { cleanText, foldCase, quote, TRY_COMMAND_LINE, unescapeCell } from "./texts.js";
+import { cleanText, foldCase, quote, TRY_COMMAND_LINE } from "./texts.js";
 
 const DELIMITERS = [",", ";", "\t", "|", " "];
 const MIN_UNIFORM = 0.8; // of the rows, for spaces to count as the delimiter
@@ -61,7 +61,7 @@ export function* splitRows(text, delimiter) {
       if (inside === undefined && match[0].trimStart().startsWith('"')) row.unclosed ||= line;
       if (inside?.includes("\n")) row.line = line += inside.split("\n").length - 1;
       const written = inside === undefined ? match[0] : inside.replaceAll('""', '"') + (match[3] ?? "");
-      row.cells.push(unescapeCell(cleanText(written)));
+      row.cells.push(cleanText(written));
       position = cell.lastIndex + 1;
     } while (text[position - 1] === delimiter);
     yield row;

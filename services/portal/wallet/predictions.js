@@ -4,7 +4,7 @@
 import { couldBeClass, matchClasses, parseNumbers, requirePlain } from "./cells.js";
 import { findColumn, readTable, splitRows } from "./csv.js";
 import { preserveOrder } from "./lookup.js";
-import { foldCase, formatCount, formatNumber, indexUnique, quote, TRY_COMMAND_LINE } from "./texts.js";
+import { foldCase, formatCount, formatNumber, indexUnique, quote, TRY_COMMAND_LINE, unescapeCell } from "./texts.js";
 
 const ROUNDING = 0.0051; // of a probability with two decimals
 const MAX_UNLISTED = 0.1; // of the rows
@@ -18,10 +18,14 @@ const HARD_LABELS =
   "These predictions look like class labels, but the metric scores probabilities, so labels score much worse. Submit the result of `predict_proba` instead of `predict`.";
 const FAR_OFF =
   "These predictions are far outside the range of the labels. Check their unit, and look for outliers. Scores are clipped, so this entry may get the worst possible one.";
+const TOO_SMALL =
+  "These predictions are far smaller than the labels. Check their unit, undo any scaling or logarithm, and write numbers without thousands separators: 77.619 is read as less than 78.";
+const MAX_SHRINKAGE = 30;
 
 // The ids of the sample submission, whose positions are the row numbers, and the `typical` numbers that it predicts.
 export class IdIndex {
   #byText;
+  #byUnescaped; // a sample of 0.12.0 has apostrophes that the host's own files lack
   #byValue;
 
   constructor(sample, { idColumns }) {
@@ -33,7 +37,8 @@ export class IdIndex {
 
   // Return an id's position, or -1. It may differ in case, or spell the same number, as 7, 007 and 7.0 do.
   find(id) {
-    return this.#byText.get(id) ?? (this.#byValue ??= indexUnique(this.ids.map(normalizeId))).get(normalizeId(id)) ?? -1;
+    const exact = this.#byText.get(id) ?? (this.#byUnescaped ??= indexUnique(this.ids.map(unescapeCell))).get(unescapeCell(id));
+    return exact ?? (this.#byValue ??= indexUnique(this.ids.map(normalizeId))).get(normalizeId(id)) ?? -1;
   }
 }
 
@@ -66,7 +71,8 @@ export function readPredictions(content, template, index, warn, report = warn) {
   const numbers = keepScored(positions);
   const predictions = readValues({ ...table, columns, lines: keepScored(table.lines) }, template, warn);
   if (areHardLabels(predictions, template)) report(HARD_LABELS);
-  if (areFarOff(predictions, template, index)) report(FAR_OFF);
+  if (areTooSmall(predictions, template, index)) report(TOO_SMALL);
+  else if (areFarOff(predictions, template, index)) report(FAR_OFF);
   return predictions.map((values) => {
     const ordered = new Float64Array(template.rows);
     values.forEach((value, row) => (ordered[numbers[row]] = value));
@@ -84,6 +90,13 @@ function areFarOff(columns, { maxDistance }, { typical }) {
   if (!maxDistance || typical.length !== columns.length) return false;
   const squares = columns.map((values, at) => values.reduce((sum, value) => sum + (value - typical[at]) ** 2, 0));
   return Math.sqrt(sumPairwise(squares) / (columns.length * columns[0].length)) > maxDistance;
+}
+
+function areTooSmall(columns, { minSize }, { typical }) {
+  if (minSize === null || typical.length !== columns.length) return false;
+  const sizes = columns.map((values) => Math.sqrt(values.reduce((sum, value) => sum + value ** 2, 0) / values.length));
+  const largest = Math.max(...sizes);
+  return (largest > 0 && largest < minSize) || sizes.some((size, at) => size > 0 && size * MAX_SHRINKAGE < Math.abs(typical[at]));
 }
 
 function matchRows(columns, lines, { idColumns, rows }, index) {

@@ -15,7 +15,7 @@ export function cleanText(text) {
 
 // Remove the apostrophes that guard formulas, as zarathustra/core/formatting/spreadsheets.py does.
 export function unescapeCell(text) {
-  return text.replace(/(^|;)'(?=[ "]*[=+\-@])/g, "$1");
+  return text.replace(/(^|[;\t])'(?=[ "]*[=+\-@])/g, "$1");
 }
 
 export function foldCase(text) {

@@ -16,8 +16,8 @@ from zarathustra.authoring.competitions.next_round import FinishedRound, init_ne
 from zarathustra.core.errors import Invalid
 from zarathustra.datasets.class_folders import SPLIT_FILE
 from zarathustra.datasets.splits import split_at_random
+from zarathustra.datasets.tables.table import SPLIT_COLUMN
 from zarathustra.drafting.options import Options
-from zarathustra.drafting.split_column import SPLIT_COLUMN
 
 pytest_plugins = ["tests.kit.short_boosting"]
 pytestmark = pytest.mark.usefixtures("short_boosting")

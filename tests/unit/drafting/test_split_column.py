@@ -11,8 +11,9 @@ import pytest
 from tests.kit.prediction_files import DEADLINE
 from zarathustra.authoring.competitions.creation import build_competition, init_competition
 from zarathustra.core.errors import Invalid
+from zarathustra.datasets.tables.table import SPLIT_COLUMN
 from zarathustra.drafting.options import Options
-from zarathustra.drafting.split_column import ID_COLUMN, SPLIT_COLUMN
+from zarathustra.drafting.split_column import ID_COLUMN
 
 pytest_plugins = ["tests.kit.short_boosting"]
 pytestmark = pytest.mark.usefixtures("short_boosting")

@@ -33,6 +33,7 @@ from zarathustra.core.reasons import Reason
 from zarathustra.datasets.features import HEADER_BYTES, Rows, take_rows
 from zarathustra.datasets.sources import Kind, Table, is_image_folder, load_cells
 from zarathustra.datasets.splits import Split
+from zarathustra.datasets.tables.table import SPLIT_COLUMN
 from zarathustra.datasets.tokens import load_tokens
 from zarathustra.drafting.baselines.validation import PseudoValues, Validation
 from zarathustra.drafting.labels import (
@@ -46,7 +47,7 @@ from zarathustra.drafting.memory import explaining_memory_errors
 from zarathustra.drafting.options import Options
 from zarathustra.drafting.parts import Parts, count_scorable_rows
 from zarathustra.drafting.row_identity import derive_seed, hash_column
-from zarathustra.drafting.split_column import SPLIT_COLUMN, keep_split, take_split_column
+from zarathustra.drafting.split_column import keep_split, take_split_column
 from zarathustra.drafting.splitting import find_keys, leave_out_copies, split_rows
 from zarathustra.drafting.tensors import GROUP, INPUT, TARGET, WEIGHT
 from zarathustra.formats.evaluators.holdout import BLOCKS

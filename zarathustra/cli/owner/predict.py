@@ -1,6 +1,5 @@
 """`zarathustra project predict` and `export`: use a project's model on new rows, or take it elsewhere."""
 
-import codecs
 from contextlib import AbstractContextManager, nullcontext
 from functools import partial
 from pathlib import Path
@@ -13,6 +12,7 @@ from zarathustra.cli.context import ID, NEW_FILE, PathType, champion_option, opt
 from zarathustra.cli.extras import require_package
 from zarathustra.cli.running import read
 from zarathustra.core.errors import Invalid, escape
+from zarathustra.core.formatting.spreadsheets import is_unsafe_cell
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import ProjectId
 from zarathustra.files.user_files import WriteFile, reserve_file, write_file
@@ -53,8 +53,9 @@ def predict(
     """
     # The rows are collected on disk, so that an error in the last one leaves no partial output.
     with _reserve_output_file(output, force) if output else nullcontext() as write, TemporaryFile() as collected:
-        rows, warnings = write_predictions(_open_model(network, project, champion), data, collected, keep=keep)
-        for warning in warnings:
+        predictor = _open_model(network, project, champion)
+        rows, warnings = write_predictions(predictor, data, collected, keep=keep)
+        for warning in (*warnings, *_check_formulas(predictor)):
             _print_to_stderr("warning", warning)
         collected.seek(0)
         blocks = iter(partial(collected.read, BLOCK_BYTES), b"")
@@ -62,8 +63,16 @@ def predict(
             write(blocks)
             _print_to_stderr("wrote", f"{output}, {rows} rows")
         else:
-            for text in codecs.iterdecode(blocks, "utf-8"):
-                click.echo(text, nl=False)
+            for block in blocks:  # as bytes, in which click changes no line ending or control code
+                click.echo(block, nl=False)
+
+
+def _check_formulas(predictor: Predictor) -> list[str]:
+    """Return a warning if a name that the project's owner chose would run in a spreadsheet."""
+    if not isinstance(setup := predictor.preprocessing, Supervised):
+        return []
+    unsafe = [name for name in (*list_targets(setup), *setup.target.classes) if is_unsafe_cell(name)]
+    return [f"a spreadsheet would run {name[:60]!r} as a formula: import the result as text" for name in unsafe[:1]]
 
 
 @click.command()

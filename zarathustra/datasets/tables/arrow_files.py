@@ -13,7 +13,8 @@ import numpy as np
 import pyarrow as pa
 from pyarrow import feather, parquet
 
-from zarathustra.datasets.tables.arrow_types import build_column, flatten_columns
+from zarathustra.datasets.tables.arrow_types import build_column, convert_to_text, flatten_columns
+from zarathustra.datasets.tables.cells import POINT
 from zarathustra.datasets.tables.decoded_sizes import (
     SHORTEN,
     count_decoded_bytes,
@@ -34,6 +35,8 @@ from zarathustra.files.memory import require_allowance
 PARQUET_ENDINGS: Final = frozenset({".parquet", ".parq", ".pq"})
 BATCH_ROWS: Final = 1 << 14
 HIVE_NULL: Final = "__HIVE_DEFAULT_PARTITION__"
+# This attribute marks a Parquet file that we wrote in place of a CSV file. pandas keeps it when a user edits the file.
+PANDAS_ATTRIBUTES, UNTYPED = b"PANDAS_ATTRS", "zarathustra_untyped"
 FEWER_ROWS: Final = "If that is right, save fewer rows, or save it as CSV"
 
 
@@ -70,7 +73,8 @@ def read_parquet(source: Path | bytes, request: Request) -> RawTable:
     cells = pa.concat_tables([batch.cells for batch in batches], promote_options="permissive")
     notes = {"parts": f"{len(parts)} Parquet files joined"} if len(parts) > 1 else {}
     notes |= {"sampled": f"{len(cells)} of {total} rows, at random"} if len(cells) < total else {}
-    return RawTable(cells, np.concatenate([one.lines for one in batches]), {**batches[0].notes, **notes}, is_typed=True)
+    lines = np.concatenate([one.lines for one in batches])
+    return replace(batches[0], cells=cells, lines=lines, notes={**batches[0].notes, **notes})
 
 
 def iter_parquet(path: Path) -> Iterator[pa.Table]:
@@ -180,7 +184,12 @@ def read_arrow(table: pa.Table, request: Request) -> RawTable:
     left_out = [names[position] for position in selected if fold_name(names[position]) in index]
     cells = pa.table([columns[position][1] for position in kept], names=[names[position] for position in kept])
     notes = {"index of pandas, so left out": ", ".join(left_out)} if left_out else {}
-    return RawTable(cells, np.arange(1, len(table) + 1), notes, is_typed=True)
+    lines = np.arange(1, len(table) + 1)
+    if UNTYPED.encode() not in (table.schema.metadata or {}).get(PANDAS_ATTRIBUTES, b""):
+        return RawTable(cells, lines, notes, is_typed=True)
+    # As text, the booleans of a target keep their names.
+    as_in_csv = [convert_to_text(one) if one.type == pa.bool_() else one for one in cells.columns]
+    return RawTable(pa.table(as_in_csv, names=cells.column_names), lines, notes, decimal=POINT)
 
 
 def _list_index_columns(schema: pa.Schema) -> set[str]:

@@ -16,6 +16,11 @@ MISSING: Final = frozenset(
     | {"#n/a", "#na", "#div/0!", "#value!", "#ref!", "#num!", "#name?", "#null!", "\\n"}
     | {"unknown", "0000-00-00", "0000-00-00 00:00:00"}
 )
+# The texts that `pandas.read_csv` and `read_excel` read as missing by default.
+PANDAS_MISSING: Final = frozenset(
+    {"#N/A", "#N/A N/A", "#NA", "-1.#IND", "-1.#QNAN", "-NaN", "-nan", "1.#IND", "1.#QNAN", "<NA>"}
+    | {"N/A", "NA", "NULL", "NaN", "None", "n/a", "nan", "null"}
+)
 BOOLEANS: Final = {"true": "1", "false": "0"}  # a boolean column is read as these numbers
 POINT, COMMA = ".", ","
 TWO_MEANINGS: Final = "has two meanings"  # ends the error for a number such as "1,234"

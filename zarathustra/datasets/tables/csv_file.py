@@ -20,9 +20,8 @@ from numpy.typing import NDArray
 from pyarrow import csv as arrow_csv
 
 from zarathustra.core.decoding import convert_to_utf8
-from zarathustra.core.formatting.spreadsheets import unescape_cell
 from zarathustra.datasets.tables.cells import MOST, POINT
-from zarathustra.datasets.tables.formulas import unescape_table
+from zarathustra.datasets.tables.formulas import is_safe_in_spreadsheets, looks_escaped, unescape_table
 from zarathustra.datasets.tables.layout import (
     HEAD_ROWS,
     Row,
@@ -32,7 +31,7 @@ from zarathustra.datasets.tables.layout import (
     repair_header,
     select_data,
 )
-from zarathustra.datasets.tables.table import RawTable, Request, clean_text, refuse
+from zarathustra.datasets.tables.table import SPLIT_COLUMN, RawTable, Request, clean_text, refuse
 from zarathustra.files.memory import CELL_BYTES, require_allowance
 
 DELIMITERS: Final = (",", ";", "\t", "|", " ")
@@ -41,7 +40,6 @@ BATCH_ROWS: Final = 1 << 14
 MAX_CELL_BYTES: Final = 1 << 30
 _LINE_END: Final = re.compile(rb"\r\n|\r|\n")
 _QUOTED_CELL: Final = re.compile(rb'(?<![^\t\r\n])"[^\t\r\n]*')  # in a tab-separated file
-_ESCAPED: Final = re.compile(rb"'[-=+@ \"\x80-\xff]")
 SHORT_ROWS: Final = "Its rows are much shorter than its header: remove the names of columns that have no values"
 
 
@@ -55,7 +53,7 @@ class Sheet:
     notes: Mapping[str, str]
 
 
-def split_csv(content: bytes, request: Request) -> RawTable:
+def split_csv(content: bytes, request: Request, file_name: str) -> RawTable:
     """Return the requested columns as strings. Raises NotUnicodeError, or Invalid(BAD_DATA) with the line."""
     content = convert_to_utf8(content)
     sheet = _find_sheet(content, request)
@@ -66,16 +64,22 @@ def split_csv(content: bytes, request: Request) -> RawTable:
     raw = _split_with_arrow(content, sheet, request) or _split_with_python(content, sheet, request)
     if not len(raw.lines):
         raise refuse("the table has no rows below the names of its columns")
-    if _may_be_escaped(content):
-        raw = replace(raw, cells=unescape_table(raw.cells))
+    if _is_escaped_split_table(raw.cells, file_name):
+        notes = {**raw.notes, "apostrophes": "removed before =, +, - and @, because this is a split table"}
+        raw = replace(raw, cells=unescape_table(raw.cells), notes=notes)
     # A file with commas between its cells rarely has them in its numbers too.
     raw = replace(raw, notes={**sheet.notes, **raw.notes}, decimal=POINT if sheet.delimiter == "," else None)
     return select_data(raw, request)
 
 
-def _may_be_escaped(content: bytes) -> bool:
-    """Return whether an apostrophe may guard a formula. Searching the bytes is much faster than searching each cell."""
-    return b"'" in content and _ESCAPED.search(content) is not None
+def _is_escaped_split_table(cells: pa.Table, file_name: str) -> bool:
+    """Return whether this is a split table in which 0.12.0 put an apostrophe before each formula.
+
+    Under another name, it may be the host's own table with a split column. It is that if some formula has none.
+    """
+    if SPLIT_COLUMN not in cells.column_names or not looks_escaped(cells):
+        return False
+    return ".split." in file_name or all(map(is_safe_in_spreadsheets, cells.columns))
 
 
 def split_head(content: bytes, request: Request) -> tuple[str, list[Row]]:
@@ -99,10 +103,7 @@ def _find_sheet(content: bytes, request: Request) -> Sheet:
 
 
 def _read_head(content: bytes, delimiter: str, skipped: int) -> list[Row]:
-    rows = (
-        (line, [unescape_cell(clean_text(cell)) for cell in cells])
-        for line, cells in _read_rows(content, delimiter, skipped)
-    )
+    rows = ((line, list(map(clean_text, cells))) for line, cells in _read_rows(content, delimiter, skipped))
     return list(islice((row for row in rows if any(row[1])), HEAD_ROWS))
 
 
@@ -147,8 +148,10 @@ def _check_quotes(content: bytes, sheet: Sheet) -> bytes:
     if b'"' not in content:
         return content
     delimiter = re.escape(sheet.delimiter.encode())
-    if sheet.delimiter != " " and b' "' in _cut_after_last_quote(content):
-        content = re.sub(rb'%b +"(?!"[^%b\r\n])' % (delimiter, delimiter), sheet.delimiter.encode() + b'"', content)
+    if sheet.delimiter != " " and re.search(rb'%b +"' % delimiter, _cut_after_last_quote(content)):
+        # Every quoted cell is matched whole, so that the spaces inside it stay.
+        cell_start = rb"(?:(?<=%b) ++|(?<![^%b\r\n]))" % (delimiter, delimiter)
+        content = re.sub(cell_start + rb'("[^"]*+(?:""[^"]*+)*+"?)', rb"\1", content)
     inside_cell = rb'(?<=[^%b\r\n])"' % delimiter  # as in: 5" disk
     whole_cell = rb'"[^"]*+(?:""[^"]*+)*+"(?= *(?:[%b\r\n]|\Z))' % delimiter
     first_words = rb'"[^"\r\n]*+(?:""[^"\r\n]*+)*+"'  # as in: "Jaws" review

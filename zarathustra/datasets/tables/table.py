@@ -22,6 +22,7 @@ from zarathustra.starter_kit.install_source import build_install_hint
 MAX_CELLS: Final = 24_000_000  # more than a training set and a test set can hold; larger tables are sampled
 MAX_NAMES_SHOWN: Final = 20
 INDEX_COLUMNS: Final = ("column 1", "Unnamed: 0")  # the unnamed index that pandas and R write, as we and pandas read it
+SPLIT_COLUMN: Final = "zarathustra_split"
 INVISIBLE: Final = re.compile("[\0-\x08\x0e-\x1b\x7f-\x84\x86-\x9f\u00ad\u200b\u200e\u200f\u202a-\u202e\u2060\ufeff]")
 FULL_WIDTH: Final = {0xFF01 + offset: 0x21 + offset for offset in range(94)}  # ASCII as Japanese keyboards type it
 

@@ -58,7 +58,14 @@ from zarathustra.kinds.predictions.board_split import find_shared_column, group_
 from zarathustra.kinds.predictions.data_folder import list_data_files, pack_data_files
 from zarathustra.kinds.predictions.description import PROMISE, Form, describe_columns
 from zarathustra.kinds.predictions.entries import Template, read_predictions, write_sample
-from zarathustra.kinds.predictions.ids import has_columns, mark_first_matches, parse_column, quote_id, sort_ids
+from zarathustra.kinds.predictions.ids import (
+    find_spellings,
+    has_columns,
+    mark_first_matches,
+    parse_column,
+    quote_id,
+    sort_ids,
+)
 from zarathustra.kinds.predictions.leaks import find_leaks, find_leaks_in_split
 from zarathustra.kinds.predictions.lookup import (
     MAX_ROWS,
@@ -129,7 +136,8 @@ def _build_parts(data: Path, options: Options, split: TableSplit | None, train: 
     numbers = np.append(test_set.inputs, leaderboard.inputs)
     ids = [layout.solution.ids[row] for row in layout.listed.tolist()]
     scale = 1.0 if setup.target.classes else measure_target_scale(test_set.targets)
-    template = Template(setup, get_metric(evaluator["metric"]), ids, int(numbers.max()) + 1, scale)
+    spellings = find_spellings(layout.solution.raw, layout.solution.id_columns)
+    template = Template(setup, get_metric(evaluator["metric"]), ids, int(numbers.max()) + 1, scale, spellings=spellings)
     architecture = describe_architecture(setup, template.metric, rows=template.rows, scale=scale)
     _require_scorable(template, architecture, evaluator, test_set)
 

@@ -29,6 +29,11 @@ FAR_OFF: Final = (
     "These predictions are far outside the range of the labels. Check their unit, and look for outliers. Scores are "
     "clipped, so this entry may get the worst possible one."
 )
+TOO_SMALL: Final = (
+    "These predictions are far smaller than the labels. Check their unit, undo any scaling or logarithm, and write "
+    "numbers without thousands separators: 77.619 is read as less than 78."
+)
+MAX_SHRINKAGE: Final = 30  # a usable model's predictions are never this many times smaller than the best constant
 OTHER_CLASS: Final = "(any other)"  # a last class that no row has, so that an entry can predict an unlisted one
 
 FOLDER: Final = """\
@@ -80,6 +85,17 @@ def compute_max_distance(metric: Metric, scale: float) -> float | None:
         return None
     is_squared = metric.loss_power == 2 and not metric.takes_root
     return scale * (sqrt(MAX_LOSS / BLOCKS) if is_squared else MAX_LOSS / BLOCKS)
+
+
+def compute_min_size(metric: Metric, scale: float) -> float | None:
+    """Return the root mean square below which predictions are too small even for labels around zero.
+
+    Returns None if the metric ignores their unit, as a correlation does.
+    """
+    if not metric.is_regression or not (metric.loss or metric.loss_power):
+        return None
+    # Other metrics aim at the median, which skewed labels can have at any fraction of their standard deviation.
+    return scale / (10 * MAX_SHRINKAGE) if metric.loss_power == 2 else 0
 
 
 def list_classes(setup: PredictionFiles) -> Sequence[str]:

@@ -6,8 +6,8 @@ The portal's `predictions.js` applies the same rules in the browser, so change b
 import csv
 import io
 import warnings
-from collections.abc import Callable, Iterable, Sequence
-from dataclasses import dataclass, replace
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from dataclasses import dataclass, field, replace
 from itertools import chain, islice
 from math import sqrt
 from pathlib import Path
@@ -20,12 +20,19 @@ import pyarrow.compute as pc
 from zarathustra.core.errors import Invalid
 from zarathustra.core.findings import Finding, Rule
 from zarathustra.core.formatting.sentences import join_names
-from zarathustra.core.formatting.spreadsheets import escape_cell, unescape_cell
 from zarathustra.datasets.features import Rows, format_count
 from zarathustra.datasets.sources import MAX_TABLE_BYTES, read_cells
 from zarathustra.datasets.tables.cells import COMMA, TWO_MEANINGS
 from zarathustra.datasets.tables.columns import parse_columns
-from zarathustra.datasets.tables.table import INDEX_COLUMNS, Avoidable, RawTable, Request, find_column, refuse
+from zarathustra.datasets.tables.table import (
+    INDEX_COLUMNS,
+    Avoidable,
+    RawTable,
+    Request,
+    clean_text,
+    find_column,
+    refuse,
+)
 from zarathustra.formats.metrics import Metric
 from zarathustra.formats.open_architecture import MAX_OUTPUT, OpenArchitecture
 from zarathustra.formats.preprocessing import Array, Columns, PredictionFiles
@@ -33,9 +40,12 @@ from zarathustra.kinds.predictions.classes import could_be_class, match_classes,
 from zarathustra.kinds.predictions.description import (
     FAR_OFF,
     HARD_LABELS,
+    MAX_SHRINKAGE,
+    TOO_SMALL,
     Form,
     choose_form,
     compute_max_distance,
+    compute_min_size,
     describe_columns,
     list_classes,
     list_columns,
@@ -62,7 +72,8 @@ BASE_BYTES, ROW_BYTES, CELL_BYTES = 2**24, 4_096, 32  # a file's size limit, whi
 class Template:
     """What a competition asks an entry for: one prediction for each of the first `rows` ids. Later ids are optional.
 
-    `typical` has the numbers that the sample submission predicts.
+    `typical` has the numbers that the sample submission predicts. `spellings` has the host's own cells for the ids
+    that were cleaned for comparison.
     """
 
     setup: PredictionFiles
@@ -71,6 +82,7 @@ class Template:
     rows: int
     scale: float = 1.0
     typical: Sequence[float | None] = ()
+    spellings: Mapping[str, Sequence[str]] = field(default_factory=dict)
 
     @property
     def form(self) -> Form:
@@ -87,27 +99,35 @@ def write_sample(template: Template, constant: Array) -> bytes:
 
 
 def write_predictions(template: Template, rows: Iterable[Sequence[str]]) -> bytes:
-    """Return a CSV file with these cells beside the template's first ids."""
+    """Return a CSV file with these cells beside the template's first ids. Nothing is escaped, so that ids match."""
     setup, text = template.setup, io.StringIO()
     header = [*setup.id_columns, *list_columns(setup, template.metric)]
-    body = ([*one.split(SEPARATOR), *cells] for one, cells in zip(template.ids, rows, strict=False))
-    csv.writer(text, lineterminator="\n").writerows(map(escape_cell, cells) for cells in chain([header], body))
-    return text.getvalue().encode()
+    ids = (template.spellings.get(one) or one.split(SEPARATOR) for one in template.ids)
+    body = ([*id_cells, *cells] for id_cells, cells in zip(ids, rows, strict=False))
+    csv.writer(text, lineterminator="\n").writerows(chain([header], body))
+    # Excel needs a byte order mark for any other letter, but Python's `csv` takes it for a part of the first name.
+    is_ascii = text.getvalue().isascii() and "".join(setup.target.classes).isascii()
+    return text.getvalue().encode("utf-8" if is_ascii else "utf-8-sig")
 
 
 def load_template(setup: PredictionFiles, metric: Metric, architecture: OpenArchitecture, sample: bytes) -> Template:
     """Build the template of a published competition from its sample submission. Raises Invalid(BAD_DATA)."""
+    ids, spellings = list[str](), dict[str, Sequence[str]]()
     try:
-        lines, positions = csv.reader(io.StringIO(sample.decode())), range(len(setup.id_columns))
+        lines, positions = csv.reader(io.StringIO(sample.decode("utf-8-sig"), newline="")), range(len(setup.id_columns))
         first = list(islice(lines, 2))[1]
-        ids = [unescape_cell(SEPARATOR.join(cells[at] for at in positions)) for cells in chain([first], lines)]
+        for cells in chain([first], lines):
+            written = [cells[at] for at in positions]
+            ids.append(SEPARATOR.join(cleaned := list(map(clean_text, written))))
+            if cleaned != written:
+                spellings[ids[-1]] = written
     except (UnicodeError, csv.Error, IndexError) as error:
         raise refuse("the host's sample submission is malformed") from error
     rows = architecture.inputs[0].num_values
     if not 0 < rows <= len(ids):
         raise refuse("the host's sample submission does not fit the project's architecture")
     typical = tuple(map(parse_value, first[len(positions) :]))
-    return Template(setup, metric, ids, rows, architecture.output_specs[0].scale, typical)
+    return Template(setup, metric, ids, rows, architecture.output_specs[0].scale, typical, spellings)
 
 
 def warn(message: Finding | str) -> None:
@@ -136,7 +156,9 @@ def read_predictions(source: Path | Any, template: Template, report: Callable[[F
         raise
     if _are_hard_labels(values, template.form):
         report(Finding(Rule.HARD_LABELS, HARD_LABELS))
-    if _are_far_off(values, template):
+    if _are_too_small(values, template):
+        report(Finding(Rule.FAR_OFF_PREDICTIONS, TOO_SMALL))
+    elif _are_far_off(values, template):
         report(Finding(Rule.FAR_OFF_PREDICTIONS, FAR_OFF))
     return np.asarray(values[np.argsort(positions[is_scored])])
 
@@ -152,6 +174,15 @@ def _are_far_off(values: Array, template: Template) -> bool:
     if limit is None or len(template.typical) != values.shape[1]:
         return False
     return sqrt(np.square(values - np.array(template.typical, float)).mean()) > limit
+
+
+def _are_too_small(values: Array, template: Template) -> bool:
+    """Return whether predictions are tiny beside the labels. A column of zeros is a baseline, and has no unit."""
+    min_size = compute_min_size(template.metric, template.scale)
+    if min_size is None or len(template.typical) != values.shape[1]:
+        return False
+    sizes, typical = np.sqrt(np.square(values).mean(axis=0)), np.abs(np.array(template.typical, float))
+    return bool(0 < sizes.max() < min_size or ((sizes > 0) & (sizes * MAX_SHRINKAGE < typical)).any())
 
 
 def _load(source: Path | Any, template: Template) -> RawTable:

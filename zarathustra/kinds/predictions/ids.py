@@ -75,6 +75,17 @@ def join_columns(raw: RawTable, names: Sequence[str]) -> list[str]:
     return list(map(SEPARATOR.join, zip(*(read_texts(raw, name) for name in names), strict=True)))
 
 
+def find_spellings(raw: RawTable, names: Sequence[str]) -> dict[str, Sequence[str]]:
+    """Return the cells as the host wrote them, for each id that differs from them in spacing or Unicode form."""
+    cleaned = [read_texts(raw, name) for name in names]
+    written = [
+        raw.cells[name].to_pylist() if raw.cells[name].type == "string" else texts
+        for name, texts in zip(names, cleaned, strict=True)
+    ]
+    rows = zip(zip(*cleaned, strict=True), zip(*written, strict=True), strict=True)
+    return {SEPARATOR.join(texts): cells for texts, cells in rows if texts != cells}
+
+
 def split_ids(ids: Sequence[str]) -> list[Sequence[str]]:
     """Return the columns of which ids consist."""
     return list(zip(*(one.split(SEPARATOR) for one in ids), strict=False)) if ids and SEPARATOR in ids[0] else [ids]
@@ -110,8 +121,17 @@ class IdIndex:
             return positions
         if self._by_time and (times := _normalize_dated(found)):  # all, because 01/02 may now be written 02/01
             return np.array([self._by_time.get(time, -1) for time in times], np.int64)
-        positions[unmatched] = [self._by_value.get(_normalize(found[row]), -1) for row in unmatched]
+        positions[unmatched] = [self._find_respelled(found[row]) for row in unmatched]
         return positions
+
+    def _find_respelled(self, text: str) -> int:
+        position = self._by_unescaped.get(unescape_cell(text))
+        return self._by_value.get(_normalize(text), -1) if position is None else position
+
+    @cached_property
+    def _by_unescaped(self) -> dict[Hashable, int]:
+        """The ids that a sample submission of 0.12.0 has with an apostrophe, and the host's own files without."""
+        return _index(list(map(unescape_cell, self._ids)))
 
     @cached_property
     def _by_value(self) -> dict[Hashable, int]:

@@ -16,8 +16,7 @@ from zarathustra.datasets.features import Rows
 from zarathustra.datasets.sources import load_cells
 from zarathustra.datasets.tables.columns import parse_columns
 from zarathustra.datasets.tables.decimal_marks import infer_decimal_mark
-from zarathustra.datasets.tables.table import INDEX_COLUMNS, RawTable, find_column, fold_name, refuse
-from zarathustra.drafting.split_column import SPLIT_COLUMN
+from zarathustra.datasets.tables.table import INDEX_COLUMNS, SPLIT_COLUMN, RawTable, find_column, fold_name, refuse
 from zarathustra.formats.preprocessing import Array, Columns, is_present
 from zarathustra.kinds.predictions.ids import IdIndex, read_ids, read_texts
 

@@ -1,6 +1,8 @@
 """Splits one labelled table into the public training and test files of a prediction competition, and its solution."""
 
+from collections.abc import Callable
 from dataclasses import replace
+from functools import partial
 from hashlib import sha256
 from pathlib import Path
 from typing import Any, Final, NamedTuple
@@ -18,7 +20,7 @@ from zarathustra.datasets.tables.arrow_types import convert_to_text
 from zarathustra.datasets.tables.columns import parse_columns
 from zarathustra.datasets.tables.decimal_marks import use_decimal_points
 from zarathustra.datasets.tables.table import Kind, RawTable, Request, find_column, fold_name, refuse, sample_row_mask
-from zarathustra.datasets.tables.writing import encode_table
+from zarathustra.datasets.tables.writing import encode_csv, encode_parquet, fits_csv, infer_types, is_misread_by_pandas
 from zarathustra.drafting.options import ID, Options
 from zarathustra.drafting.row_identity import hash_column
 from zarathustra.drafting.split_column import (
@@ -85,15 +87,17 @@ def split_table(source: Path | Any, folder: Path, options: Options) -> TableSpli
     scored, findings = leave_out_copies(split, inputs, hash_column(targets), options)
     cells, lines = _arrange_rows(raw, split, marks, has_own_ids=bool(own_ids))
     rows, count = _list_rows(split), len(split.public)
-    public = cells.drop_columns(unpublished)
-    training = _write(public[:count], folder / "train", is_typed=raw.is_typed)
-    test = _write(
-        public[count:].drop_columns(list(set(labels) & set(public.column_names))),
-        folder / "test",
-        is_typed=raw.is_typed,
-    )
-
     ids = [find_column(name, cells.column_names) for name in options.id_columns]
+    public, encode, suffix = _choose_format(
+        cells.drop_columns(unpublished),
+        [*ids, *(keys if options.group else ())],
+        is_typed=raw.is_typed,
+        is_file=isinstance(source, Path),
+    )
+    training, test = folder / f"train{suffix}", folder / f"test{suffix}"
+    training.write_bytes(encode(public[:count]))
+    test.write_bytes(encode(public[count:].drop_columns(list(set(labels) & set(public.column_names)))))
+
     solution = cells[count:].select(list(dict.fromkeys([*ids, *labels, *keys])))
     # Copies stay in the test file, so that an entry's file is still valid after a correction.
     sides = [np.isin(rows[count:], side) for side in (scored.leaderboard, scored.hidden)]
@@ -188,8 +192,15 @@ def _seed_generator(raw: RawTable, target: str) -> np.random.Generator:
     return np.random.default_rng(int.from_bytes(digest))
 
 
-def _write(cells: pa.Table, stem: Path, *, is_typed: bool) -> Path:
-    """Write a table, and return its file."""
-    suffix, content = encode_table(cells, is_typed=is_typed)
-    (path := stem.with_suffix(suffix)).write_bytes(content)
-    return path
+def _choose_format(
+    cells: pa.Table, keys: list[str], *, is_typed: bool, is_file: bool
+) -> tuple[pa.Table, Callable[[pa.Table], bytes], str]:
+    """Return the cells, the encoder and the suffix with which pandas reads both public files as it does the source."""
+    as_parquet = partial(encode_parquet, is_typed=is_typed)
+    if is_typed:
+        return cells, as_parquet, ".parquet"
+    if is_file:  # pandas reads "007" and "None" in our CSV file as it does in the host's
+        return (cells, encode_csv, ".csv") if fits_csv(cells) else (infer_types(cells, keys), as_parquet, ".parquet")
+    if fits_csv(cells) and not is_misread_by_pandas(cells, keys):
+        return cells, encode_csv, ".csv"
+    return cells, as_parquet, ".parquet"

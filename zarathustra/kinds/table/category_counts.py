@@ -5,16 +5,11 @@ from collections import Counter
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
-from typing import Any, Final
+from typing import Any
 
 from zarathustra.datasets.sources import is_parquet
+from zarathustra.datasets.tables.cells import PANDAS_MISSING
 from zarathustra.formats.preprocessing import Columns, Tabular, count_unseen, is_present, list_labels, match_categories
-
-# The texts that `pandas.read_csv` and `read_excel` read as missing by default.
-PANDAS_MISSING: Final = frozenset(
-    {"#N/A", "#N/A N/A", "#NA", "-1.#IND", "-1.#QNAN", "-NaN", "-nan", "1.#IND", "1.#QNAN", "<NA>"}
-    | {"N/A", "NA", "NULL", "NaN", "None", "n/a", "nan", "null"}
-)
 
 
 @dataclass(frozen=True)

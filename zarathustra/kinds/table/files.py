@@ -2,13 +2,15 @@
 
 A raw table becomes `train.parquet`, which holds exactly what models are given, with dates as timestamps. A standardized
 one is decoded into `train.csv`, which is lossy: a missing number comes back as its column's median, an outlier as the
-value that it was clipped to, and numbers have about six significant digits.
+value that it was clipped to, and numbers have about six significant digits. It is `train.parquet` too if a
+spreadsheet would run one of its names as a formula.
 
 The columns are the inputs, then the group number and the weight if there are any, and then the targets.
 """
 
 from collections.abc import Mapping, Sequence
 from io import BytesIO
+from itertools import chain
 from math import ceil, log10
 from typing import Any, Final
 
@@ -17,8 +19,9 @@ import pyarrow as pa
 from pyarrow import csv, parquet
 
 from zarathustra.core.errors import Invalid
-from zarathustra.core.formatting.spreadsheets import escape_cell
+from zarathustra.core.formatting.spreadsheets import is_unsafe_cell
 from zarathustra.core.reasons import Reason
+from zarathustra.datasets.tables.writing import encode_parquet
 from zarathustra.drafting.tensors import INPUT, TARGET, list_extra_columns
 from zarathustra.formats.evaluators.data_set import read_arrays
 from zarathustra.formats.preprocessing import (
@@ -62,7 +65,19 @@ def write_rows(table: Tabular, arrays: Mapping[str, Array]) -> dict[str, bytes]:
         raise Invalid(Reason.BAD_DATA, "a target is not one of the preprocessing file's classes")
     if isinstance(table, RawPreprocessing):
         return {PARQUET: _write_parquet(table, arrays)}
-    return {CSV: _write_csv(table, arrays)}
+    rows = _decode_rows(table, arrays)
+    if choose_file_name(table) == PARQUET:
+        return {PARQUET: encode_parquet(rows, is_typed=False)}
+    csv.write_csv(rows, file := BytesIO())
+    return {CSV: file.getvalue()}
+
+
+def choose_file_name(table: Tabular) -> str:
+    """Return the name of the file with a table's training rows."""
+    if isinstance(table, RawPreprocessing):
+        return PARQUET
+    labels = chain(*map(list_labels, table.columns), table.target.classes)
+    return PARQUET if any(map(is_unsafe_cell, chain(_list_names(table), labels))) else CSV
 
 
 def matches_data_set(table: Tabular, arrays: Mapping[str, Array]) -> bool:
@@ -112,25 +127,25 @@ def _write_parquet(table: RawPreprocessing, arrays: Mapping[str, Array]) -> byte
     return file.getvalue()
 
 
-def _write_csv(table: TablePreprocessing, arrays: Mapping[str, Array]) -> bytes:
+def _list_names(table: TablePreprocessing) -> list[str]:
+    inputs = [one.name if isinstance(one, CategoryColumn) else one.features[0] for one in table.columns]
+    return [*inputs, *list_extra_columns(table).values(), table.target.name]
+
+
+def _decode_rows(table: TablePreprocessing, arrays: Mapping[str, Array]) -> pa.Table:
     inputs, targets = arrays[INPUT], arrays[TARGET]
     labels = [*map(list_labels, table.columns), table.target.classes]
     if len(targets) * sum(max((len(label.encode()) for label in one), default=0) for one in labels) > MAX_LABEL_BYTES:
         raise Invalid(Reason.OVERSIZE, "the table would be too large", limit=MAX_LABEL_BYTES)
     ends = np.cumsum([len(column.features) for column in table.columns])
     columns = list(map(_decode_column, table.columns, np.split(inputs, ends[:-1], axis=1)))
-    names = [one.name if isinstance(one, CategoryColumn) else one.features[0] for one in table.columns]
-    for tensor, name in list_extra_columns(table).items():
-        names.append(name)
-        columns.append(pa.array(arrays[tensor]))
+    columns += [pa.array(arrays[tensor]) for tensor in list_extra_columns(table)]
     target = table.target
     if target.classes:
         columns.append(_decode_labels(targets.astype(np.int64), target.classes))
     else:
         columns.append(pa.array(_decode_numbers(targets, target.mean, target.scale)))
-    file = BytesIO()
-    csv.write_csv(pa.table(columns, names=list(map(escape_cell, [*names, target.name]))), file)
-    return file.getvalue()
+    return pa.table(columns, names=_list_names(table))
 
 
 def _decode_column(column: NumberColumn | CategoryColumn, features: Array) -> pa.Array:
@@ -142,7 +157,7 @@ def _decode_column(column: NumberColumn | CategoryColumn, features: Array) -> pa
 
 
 def _decode_labels(codes: Array, labels: Sequence[str | None]) -> pa.Array:
-    return pa.array([label and escape_cell(label) for label in labels], pa.string()).take(codes)
+    return pa.array(labels, pa.string()).take(codes)
 
 
 def _decode_numbers(standardized: Array, mean: float, scale: float) -> Array:

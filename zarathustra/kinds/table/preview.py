@@ -6,17 +6,17 @@ from itertools import islice
 import numpy as np
 
 from zarathustra.drafting.tensors import INPUT, TARGET
-from zarathustra.formats.preprocessing import Array, CategoryColumn, NumberColumn, RawColumn, RawPreprocessing, Tabular
+from zarathustra.formats.preprocessing import Array, CategoryColumn, NumberColumn, RawColumn, Tabular
 from zarathustra.kinds.previews.arrays import MAX_COLUMNS, Arrays
 from zarathustra.kinds.previews.columns import profile_categories, profile_numbers, profile_target, unscale
 from zarathustra.kinds.previews.schema import Column, Preview
-from zarathustra.kinds.table.files import CSV, PARQUET
+from zarathustra.kinds.table.files import choose_file_name
 
 
 def preview_table(table: Tabular, arrays: Arrays, *, is_approximate: bool) -> Preview:
     target = profile_target(table.target, arrays[TARGET], is_approximate=is_approximate)
     columns = (target, *islice(profile_table(table, arrays[INPUT], is_approximate=is_approximate), MAX_COLUMNS))
-    name = "" if is_approximate else PARQUET if isinstance(table, RawPreprocessing) else CSV
+    name = "" if is_approximate else choose_file_name(table)
     count = sum(not isinstance(one, RawColumn) or one.part != "second" for one in table.columns)
     figures = {"Rows": f"{target.rows:,}", "Input columns": f"{count:,}", "Target": target.name}
     return Preview(figures, columns, count + 1 - len(columns), table_name=name)

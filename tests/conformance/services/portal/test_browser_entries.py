@@ -31,7 +31,7 @@ from zarathustra.core.errors import Invalid
 from zarathustra.core.gas_costs import COMMIT, OFFER, OPENING, PENDING_COMMIT_GAS, GasUse
 from zarathustra.formats.measures import format_number
 from zarathustra.formats.release_key import encrypt_entry, generate_key_pair
-from zarathustra.kinds.predictions.description import FAR_OFF, HARD_LABELS
+from zarathustra.kinds.predictions.description import FAR_OFF, HARD_LABELS, TOO_SMALL
 from zarathustra.kinds.predictions.entries import Template, convert_predictions
 from zarathustra.sdk.competitions.leaderboard_rows import predict_rows
 from zarathustra.signing.account_secret import derive_salt, format_secret
@@ -200,8 +200,9 @@ def test_browser_makes_the_same_files_and_errors(kind: str, tmp_path: Path) -> N
         ("score of a word", {"y": ANSWERS}, HARD_LABELS),
         ("probability of a 2", {"y": BITS + 1}, HARD_LABELS),
         ("number", {"y": NUMBERS * 500}, FAR_OFF),
+        ("number", {"y": NUMBERS / 1_000}, TOO_SMALL),
     ],
-    ids=["auc", "signs", "log loss", "by class", "one-hot", "words", "1 and 2", "wrong unit"],
+    ids=["auc", "signs", "log loss", "by class", "one-hot", "words", "1 and 2", "wrong unit", "too small"],
 )
 def test_both_readers_warn_of_a_likely_mistake(kind: str, columns: Any, warning: str, tmp_path: Path) -> None:
     both, file = Comparison(kind, tmp_path), make_solution(ROWS, **columns).to_csv(index=False).encode()
@@ -257,6 +258,18 @@ def test_both_readers_take_the_files_of_numpy_and_r(ids: list[str], tmp_path: Pa
     assert found == [summarize(convert(one, get_template(draft), tmp_path)) for one in files]
     assert found[: len(good)] == [(convert_predictions(table, get_template(draft)).hex(), [])] * len(good)
     assert all(why in error for why, error in zip(bad.values(), found[len(good) :], strict=True))
+
+
+def test_both_readers_tell_ids_and_classes_apart_by_an_apostrophe(tmp_path: Path) -> None:
+    ids = ["-ab", "-aB", "'-ab", "Zoë  Lee", *(f"@{row}" for row in range(96))]
+    table = pd.DataFrame({"id": ids, "y": np.resize(["=a", "'=a", "café"], 100)})
+    draft = build(tmp_path, table, metric="accuracy", is_invited=True)
+    served = build_template(draft.artefacts.spec, save({"x": np.array([[0]])}))
+    sample = draft.artefacts.attachments["sample_submission.csv"].decode("utf-8-sig")
+    exact = table.to_csv(index=False).encode()
+    files = [exact, exact.replace(b"-aB", b"'-aB")]
+    found = run_script(*(["convert", served, sample, one.hex()] for one in files))
+    assert list(map(summarize, found)) == [(convert_predictions(table, get_template(draft)).hex(), [])] * 2
 
 
 def test_browser_names_the_command_line_for_formats_that_only_it_reads(tmp_path: Path) -> None:

@@ -9,8 +9,8 @@ import pytest
 
 import zarathustra
 from zarathustra.datasets.sources import load_cells
+from zarathustra.datasets.tables.table import SPLIT_COLUMN
 from zarathustra.drafting.row_identity import COMMON, measure_known_share
-from zarathustra.drafting.split_column import SPLIT_COLUMN
 from zarathustra.kinds.predictions.description import PROMISE
 from zarathustra.kinds.predictions.ids import parse_inputs
 

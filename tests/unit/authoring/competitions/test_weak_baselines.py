@@ -11,9 +11,9 @@ from tests.kit.prediction_files import DEADLINE, make_solution, write_data
 from zarathustra.authoring.competitions.creation import build_competition, init_competition
 from zarathustra.core.errors import Invalid
 from zarathustra.core.findings import Rule
+from zarathustra.datasets.tables.table import SPLIT_COLUMN
 from zarathustra.drafting.baselines.extreme_targets import find_extreme_values
 from zarathustra.drafting.options import Options
-from zarathustra.drafting.split_column import SPLIT_COLUMN
 from zarathustra.sdk.evaluation.holdout import score_test_set
 from zarathustra.sdk.projects.saved_findings import load_findings
 from zarathustra.sdk.publishing.checking import run_checks

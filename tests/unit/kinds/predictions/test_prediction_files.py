@@ -14,16 +14,18 @@ from sklearn import metrics
 from tests.kit.prediction_files import DEADLINE, build, get_template, make_solution, write_data
 from zarathustra.authoring.competitions.creation import init_competition
 from zarathustra.core.errors import Invalid
+from zarathustra.core.findings import Finding, Rule
 from zarathustra.datasets.tables import arrow_files
 from zarathustra.drafting.options import Options, Secrets
 from zarathustra.files.arrays import decode_arrays
 from zarathustra.formats.archives import list_archive
 from zarathustra.formats.metadata import parse_metadata
-from zarathustra.formats.preprocessing import DataLink
+from zarathustra.formats.metrics import get_metric
+from zarathustra.formats.preprocessing import DataLink, PredictionFiles, Target
 from zarathustra.kinds.predictions import competition as prediction_files
 from zarathustra.kinds.predictions.data_folder import list_data_files
-from zarathustra.kinds.predictions.description import FAR_OFF, HARD_LABELS, PROMISE
-from zarathustra.kinds.predictions.entries import convert_predictions
+from zarathustra.kinds.predictions.description import FAR_OFF, HARD_LABELS, PROMISE, TOO_SMALL
+from zarathustra.kinds.predictions.entries import Template, convert_predictions, read_predictions
 from zarathustra.kinds.predictions.restoring import restore_predictions
 from zarathustra.sdk.evaluation.holdout import compute_unclipped_value, is_clipped, score_as_operators
 from zarathustra.sdk.inference.loading import NoModel, load_predictor
@@ -155,6 +157,25 @@ async def test_clipped_score_gets_a_warning_and_has_a_real_value(tmp_path, metri
     assert [is_clipped(one.challenger_score) for one in scores] == [True, False]
     expected = CASES[metric][2](NUMBERS, predictions)
     assert compute_unclipped_value(draft.artefacts, draft.test_set, model) == pytest.approx(expected)
+
+
+@pytest.mark.parametrize(
+    ("metric", "typical", "predictions", "is_too_small"),
+    [
+        *((metric, 50_000, [77.619, 31.2], True) for metric in ("rmse", "r2", "mae", "rmsle", "mape", "smape")),
+        ("rmse", 0, [12.1, -9.5], True),
+        ("rmse", 0, [300, -200], False),  # a weak signal
+        ("rmse", 100, [0, 0], False),
+        ("mae", 0, [12.1, 9.5], False),  # the median of skewed labels
+        ("pearson", 50_000, [0.3, 0.1], False),
+        ("spearman", 50_000, [0.3, 0.1], False),
+    ],
+)
+def test_predictions_that_are_far_too_small_get_an_objection(metric, typical, predictions, is_too_small):
+    setup, found = PredictionFiles("id", Target("y"), "cid"), []
+    template = Template(setup, get_metric(metric), ["a", "b"], 2, scale=15_000, typical=[typical])
+    read_predictions({"id": ["a", "b"], "y": predictions}, template, found.append)
+    assert found == [Finding(Rule.FAR_OFF_PREDICTIONS, TOO_SMALL)] * is_too_small
 
 
 async def test_class_probabilities_are_matched_by_column_name(tmp_path):

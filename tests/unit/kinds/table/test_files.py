@@ -9,6 +9,7 @@ import pandas as pd
 import pytest
 from safetensors.numpy import save
 
+from services.portal.derived.tables import write_csv
 from zarathustra.core.errors import Invalid
 from zarathustra.formats.preprocessing import (
     CategoryColumn,
@@ -27,7 +28,7 @@ from zarathustra.kinds.table.files import build_frame, write_table
 HOUSES = TablePreprocessing(
     (
         NumberColumn("size, m²", median=98.5, mean=104.2, scale=41.7, limit=10),
-        CategoryColumn("area", ("east", '"north"', "=cmd|' /C calc'!A0")),
+        CategoryColumn("area", ("east", '"north"', "ខ្ញុំ")),
         CategoryColumn("garden", ("yes",), reference="no"),
         NumberColumn("sold", median=8000, mean=8100.3, scale=412.9, limit=10, date_order="ymd"),
     ),
@@ -35,7 +36,7 @@ HOUSES = TablePreprocessing(
 )
 COLUMNS = {
     "size, m²": np.array([31.25, np.nan, 3]),
-    "area": np.array(['"north"', None, "=cmd|' /C calc'!A0"], object),
+    "area": np.array(['"north"', None, "ខ្ញុំ"], object),
     "garden": np.array(["no", "yes", "no"], object),
     "sold": np.array([8766.0, 7305.0, 8000.0]),
 }
@@ -55,7 +56,7 @@ def test_every_column_type_is_restored_to_its_original_unit() -> None:
         ["size, m²", "area", "garden", "sold", "price"],
         ["31.25", '"north"', "no", "2024-01-01", "99999"],
         ["98.5", "", "yes", "2020-01-01", "1250000"],
-        ["3", "'=cmd|' /C calc'!A0", "no", "2021-11-26", "0"],
+        ["3", "ខ្ញុំ", "no", "2021-11-26", "0"],
     ]
 
 
@@ -63,6 +64,13 @@ def test_classes_are_restored_by_name() -> None:
     table = replace(HOUSES, target=Target("status", ("bad", "good")))
     rows = read_back(table, build_data(table, np.array(["good", "bad", "good"], object)))
     assert [row[-1] for row in rows] == ["status", "good", "bad", "good"]
+
+
+def test_rows_with_a_formula_are_exact_in_parquet_and_escaped_on_the_website() -> None:
+    table = replace(HOUSES, target=Target("status", ("=cmd|' /C calc'!A0", "good")))
+    files = build_data(table, np.array(table.target.classes, object)[[1, 0, 1]]), encode_preprocessing(table)
+    assert pd.read_parquet(io.BytesIO(write_table(*files)["train.parquet"]))["status"][1] == "=cmd|' /C calc'!A0"
+    assert pd.read_csv(io.BytesIO(write_csv(*files)))["status"][1] == "'=cmd|' /C calc'!A0"
 
 
 def test_raw_columns_load_in_pandas_as_the_model_sees_them() -> None:

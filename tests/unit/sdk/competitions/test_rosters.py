@@ -11,7 +11,7 @@ from zarathustra.core.findings import Rule, parse_accept
 from zarathustra.sdk.competitions.host.grading import to_file_stem
 from zarathustra.sdk.competitions.host.invitations import Issuer
 from zarathustra.sdk.competitions.host.roster_keys import NO_NAMES, ROW_NUMBERS, assign_earlier_keys, assign_keys
-from zarathustra.sdk.competitions.host.roster_records import load_record
+from zarathustra.sdk.competitions.host.roster_records import RosterRecord, load_record
 from zarathustra.sdk.competitions.host.roster_rows import Person, parse_roster
 from zarathustra.sdk.competitions.host.rosters import find_person, load_roster
 
@@ -147,6 +147,24 @@ def test_roster_that_is_not_unicode_is_rejected_with_its_line(tmp_path, name, en
 )
 def test_roster_that_may_hide_a_student_gets_a_warning(text, warning):
     assert str(warning) in str(read(text).findings[0])
+
+
+@pytest.mark.parametrize("assign", [assign_keys, assign_earlier_keys])
+@pytest.mark.parametrize(
+    ("text", "invited", "keys"),
+    [
+        ("name,code\n'@ada,x\n'@bo,y\n", [], ["@ada", "@bo"]),
+        ("name,status,entries\n'@ada,ranked,1\n'@bo,ranked,2\n", ["@ada", "@bo"], ["@ada", "@bo"]),
+        ("name,code\n'@ada,x\n'@bo,y\n", ["'@ada", "@bo"], ["'@ada", "@bo"]),
+        ("name,year\n'@ada,1\n@bo,1\n", [], ["'@ada", "@bo"]),
+    ],
+    ids=["invitations", "grades", "invited with the apostrophe", "not our sheet"],
+)
+def test_our_own_sheet_gives_the_keys_that_people_were_invited_with(tmp_path, assign, text, invited, keys):
+    record = RosterRecord(tmp_path, {key: key for key in invited})
+    keyed = assign(parse_roster(text.encode()), record=record)
+    assert list_keys(keyed) == keys
+    assert not list(record.check_names(keyed.people))
 
 
 def test_student_is_found_by_an_id_whose_zeros_a_spreadsheet_has_dropped():

@@ -11,8 +11,8 @@ from safetensors.numpy import load
 from zarathustra.authoring.competitions.creation import Options, build_competition, init_competition
 from zarathustra.core.errors import Invalid
 from zarathustra.core.promotion import mean_score
+from zarathustra.datasets.tables.table import SPLIT_COLUMN
 from zarathustra.drafting.options import Secrets
-from zarathustra.drafting.split_column import SPLIT_COLUMN
 from zarathustra.drafting.tensors import INPUT
 from zarathustra.formats.metadata import parse_metadata
 from zarathustra.formats.release_key import find_private_key

@@ -119,7 +119,7 @@ class Issuer:
         if self.host_grades:
             keyed = assign_keys(roster, column=column, record=self.record)
         elif column is None:
-            keyed = assign_earlier_keys(roster)
+            keyed = assign_earlier_keys(roster, self.record)
         else:
             why = "only a class that its host grades has a key column, and this competition's codes must not change"
             raise Invalid(Reason.BAD_ARGUMENT, f"{why}: leave out `key` (--key)")

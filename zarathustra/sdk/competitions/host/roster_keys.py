@@ -7,6 +7,7 @@ from typing import Final
 
 from zarathustra.core.errors import Invalid
 from zarathustra.core.findings import Finding, Rule
+from zarathustra.core.formatting.spreadsheets import escape_cell
 from zarathustra.core.reasons import Reason
 from zarathustra.formats.metadata import clean_text
 from zarathustra.formats.preprocessing import fold_text
@@ -57,6 +58,7 @@ def assign_keys(roster: Roster, *, column: str | None = None, record: RosterReco
         replace(person, key=key, name=person.name or key, email=key if EMAIL.fullmatch(key) else person.email)
         for person, key in zip(roster.people, columns[column], strict=True)
     ]
+    people = _keep_issued_keys(people, roster, record)
     if missing := next((one for one in people if not one.key), None):
         why = f"line {missing.line} of the roster ({missing.name or 'no name'}) has no usable value under {column!r}"
         raise Invalid(Reason.BAD_ARGUMENT, f"{why}: fill it in, delete the row, or {_suggest_columns(columns)}")
@@ -67,7 +69,7 @@ def assign_keys(roster: Roster, *, column: str | None = None, record: RosterReco
     return replace(_finish(roster, people, rule, remedy=remedy), column=column)
 
 
-def assign_earlier_keys(roster: Roster) -> KeyedRoster:
+def assign_earlier_keys(roster: Roster, record: RosterRecord | None = None) -> KeyedRoster:
     """Give each person the key of release 0.6.0, or else their address, ID or name. Raises Invalid(BAD_ARGUMENT)."""
     people, findings = [], list(roster.findings)
     for one in roster.people:
@@ -78,8 +80,17 @@ def assign_earlier_keys(roster: Roster) -> KeyedRoster:
             findings.append(Finding(Rule.SKIPPED_STUDENT, f"Line {one.line} gets no code.", remedy))
     if all(one.key == one.id for one in people) and _are_row_numbers([one.key for one in people]):
         findings.append(ROW_NUMBERS)
-    rule = _describe_earlier_keys(people)
+    rule, people = _describe_earlier_keys(people), _keep_issued_keys(people, roster, record)
     return _finish(replace(roster, findings=findings), people, rule, remedy="give each person their own e-mail or ID")
+
+
+def _keep_issued_keys(people: Sequence[Person], roster: Roster, record: RosterRecord | None) -> list[Person]:
+    """Restore the apostrophe of a key from our own sheet, if the person was invited with it.
+
+    It may be a part of the name, or 0.12.0 may have read the sheet as a roster, without unescaping it.
+    """
+    issued = record.names if record and roster.is_own_sheet else {}
+    return [replace(one, key=key) if fold_text(key := escape_cell(one.key)) in issued else one for one in people]
 
 
 def _strip_numbering(roster: Roster) -> Roster:

@@ -11,6 +11,7 @@ from typing import Final
 
 from zarathustra.core.errors import Invalid
 from zarathustra.core.findings import Finding, Rule
+from zarathustra.core.formatting.spreadsheets import unescape_cell
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import ProjectId
 from zarathustra.formats.preprocessing import fold_text
@@ -118,7 +119,7 @@ class RosterRecord:
 
 def identify_name(name: str) -> frozenset[str]:
     """Return a name's words, which are the same for "Lee, Zoë" and "Zoë Lee"."""
-    return frozenset(fold_text(name).replace(",", " ").split())
+    return frozenset(fold_text(unescape_cell(name)).replace(",", " ").split())
 
 
 def load_record(chain_id: int, project_id: ProjectId, seal: bytes) -> RosterRecord:

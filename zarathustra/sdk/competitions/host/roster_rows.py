@@ -6,6 +6,7 @@ from dataclasses import dataclass, field, replace
 from typing import Final
 
 from zarathustra.core.findings import Finding, Rule
+from zarathustra.core.formatting.spreadsheets import unescape_cell
 from zarathustra.formats.metadata import clean_text
 from zarathustra.formats.preprocessing import fold_text
 from zarathustra.sdk.competitions.host.earlier_keys import find_earlier_keys
@@ -26,6 +27,7 @@ FENCE: Final = re.compile(r"(```|~~~)[`~]*\w*")  # around a list that was copied
 PARTNERS: Final = re.compile("partner|teammate|member")  # in a heading
 SUMMARY_LABELS: Final = ("total", "sum", "count", "average")
 ROW_LABELS: Final = ("Date", "Points", "Class average")  # of Google Classroom
+OWN_SHEETS: Final = ({"name", "code"}, {"name", "link"}, {"name", "status", "entries"})  # their headings
 CROWDED_LINE: Final = "Line {line} has several e-mail addresses, but counts as one person. Give each a line."
 
 
@@ -49,12 +51,14 @@ class Roster:
         table: The people's rows, or None for a plain list.
         earlier_keys: The keys of release 0.6.0, by line number.
         findings: The parts of the file that may hide a student.
+        is_own_sheet: Whether `invite` or `grades` wrote the file. Its cells and keys are then unescaped.
     """
 
     people: Sequence[Person]
     table: RosterTable | None = None
     earlier_keys: Mapping[int, str] = field(default_factory=dict)
     findings: Sequence[Finding] = ()
+    is_own_sheet: bool = False
 
 
 def parse_roster(raw: bytes) -> Roster:
@@ -68,6 +72,10 @@ def parse_roster(raw: bytes) -> Roster:
         findings += [Finding(Rule.SKIPPED_STUDENT, CROWDED_LINE.format(line=line)) for line in crowded]
         return Roster([Person(name, line=line) for line, name in lines.items()], findings=findings)
     table = replace(table, rows={line: row for line, row in table.rows.items() if line in lines})
+    earlier_keys = find_earlier_keys(text)
+    if is_own_sheet := _is_own_sheet(table):
+        table = _unescape_rows(table)
+        earlier_keys = {line: unescape_cell(key) for line, key in earlier_keys.items()}
     people, labels = _list_students(table)
     rows = {one.line: table.rows[one.line] for one in people}
     doubtful = [line for line in table.title_lines if EMAIL.search(lines.get(line, ""))] + labels
@@ -75,7 +83,16 @@ def parse_roster(raw: bytes) -> Roster:
     wrapped = [line for line, row in rows.items() if any(len(cell.splitlines()) > 1 for cell in row.values())]
     warnings += [f"A quoted cell in line {line} spans several lines. Check that it hides nobody." for line in wrapped]
     findings = [*Finding.each(Rule.DOUBTFUL_ROSTER, warnings), *_check_partners(table, people)]
-    return Roster(people, replace(table, rows=rows), find_earlier_keys(text), findings)
+    return Roster(people, replace(table, rows=rows), earlier_keys, findings, is_own_sheet)
+
+
+def _is_own_sheet(table: RosterTable) -> bool:
+    return any(headings <= set(table.headings) for headings in OWN_SHEETS)
+
+
+def _unescape_rows(table: RosterTable) -> RosterTable:
+    rows = {line: {name: unescape_cell(cell) for name, cell in row.items()} for line, row in table.rows.items()}
+    return replace(table, rows=rows)
 
 
 def _check_partners(table: RosterTable, students: Sequence[Person]) -> Iterator[Finding]:

@@ -113,6 +113,12 @@ def to_array(values: Any) -> NDArray[Any]:
     return found
 
 
+def to_real_array(values: Any) -> NDArray[Any]:
+    """Return a tensor or an array as a dense array, in which a complex number is a last axis of two."""
+    array = to_array(values.to_dense().resolve_conj().resolve_neg() if hasattr(values, "detach") else values)
+    return np.stack([array.real, array.imag], -1) if array.dtype.kind == "c" else array
+
+
 def _cast_losslessly(name: str, values: NDArray[Any], dtypes: tuple[np.dtype[Any], ...]) -> NDArray[Any]:
     """Return a C-contiguous array in its own dtype if that is allowed, or else in the first that loses no value."""
     if values.dtype.kind not in "fiub":

@@ -15,6 +15,7 @@ from numpy.typing import NDArray
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.exact.rows import EPSILON
+from zarathustra.files.model_parts import LOSS
 from zarathustra.formats.architecture import Architecture, Node
 from zarathustra.formats.parameters import MAX_MAGNITUDE
 
@@ -93,6 +94,8 @@ def _reject_unused_tensors(checkpoint: "Checkpoint", architecture: Architecture,
 
         That is so if the tensor is known to be unused, or belongs to a module that only wraps the model.
         """
+        if LOSS.search(name):
+            return True
         if name.endswith(".weight") and checkpoint.arrays[name].ndim > 1:
             return False
         return _UNUSED.search(name) is not None or (is_wrapped and name.partition(".")[0] not in roots)

@@ -16,7 +16,7 @@ import numpy as np
 
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
-from zarathustra.files.state_dicts import to_real_array
+from zarathustra.files.arrays import to_real_array
 from zarathustra.formats.architecture import Architecture
 from zarathustra.formats.metadata import ADAPTER_CONFIG
 from zarathustra.formats.module_state import LAYOUT_NOTE
@@ -38,6 +38,11 @@ PRETRAINED_FILES: Final = (
     ADAPTER_FILE,
     "adapter_model.bin",
     "pytorch_model.bin",
+    "pytorch_model.bin.index.json",
+    "diffusion_pytorch_model.safetensors",
+    "diffusion_pytorch_model.safetensors.index.json",
+    "diffusion_pytorch_model.bin",
+    "diffusion_pytorch_model.bin.index.json",
 )
 INNER_PATH: Final = re.compile(r"(\w[\w .-]*/){0,4}\w[\w.-]*")  # the owner must not lead us out of a user's folder
 TRAINER_FOLDER: Final = re.compile(r"checkpoint-\d+|ref")  # a trainer's earlier steps, and TRL's reference adapter
@@ -126,9 +131,9 @@ def locate_files(path: Path, layout: Layout) -> list[Path]:
 
 
 def _list_variants(file: Path) -> list[Path]:
-    """Return the names that a safetensors file has by default, when it is sharded, and in torch's format."""
+    """Return the names that a safetensors file has by default and in torch's format, whole or sharded."""
     pickled = "pytorch_model.bin" if file.stem == "model" else f"{file.stem}.bin"
-    return [file, file.with_name(f"{file.name}.index.json"), file.with_name(pickled)]
+    return [file.with_name(name + suffix) for name in (file.name, pickled) for suffix in ("", ".index.json")]
 
 
 def report_other_adapters(folder: Path, taken: Sequence[Path]) -> None:

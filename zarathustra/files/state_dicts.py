@@ -1,6 +1,7 @@
 """Turns a state dict into the weights file of an `architecture/4`, which names every tensor of the owner's module."""
 
 from collections.abc import Collection, Iterator, Mapping
+from functools import partial
 from math import prod
 from typing import Any, Final
 
@@ -9,14 +10,14 @@ from numpy.typing import NDArray
 
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
-from zarathustra.files.arrays import PARAMETERS, encode_arrays, to_array
+from zarathustra.files.arrays import PARAMETERS, encode_arrays, to_real_array
+from zarathustra.files.model_copies import SavedState, find_common_path
+from zarathustra.files.model_parts import COMPILED, HOW_TO_CHOOSE, LOSS, MAX_DEPTH, Entries, choose_model, is_tensor
 from zarathustra.files.sb3 import NORMALIZER
 from zarathustra.formats.architecture import Architecture
-from zarathustra.formats.module_state import COUNTER, NAME, StateTensor
+from zarathustra.formats.module_state import COUNTER, NAME, PARAMETER, StateTensor
 from zarathustra.formats.parameters import iter_fixed_state
 
-COMPILED: Final = "_orig_mod"  # torch.compile can insert it anywhere in a name
-MAX_DEPTH: Final = 4  # nesting depth at which to look for a checkpoint's state dict
 ROUNDING: Final = 1e-5  # a computed buffer, such as a table of sines, differs between machines in its last bits
 OTHER_CLASS: Final = "Use the owner's class with the owner's arguments, or the module from `zarathustra.load_module`"
 MERGED: Final = "It has no adapter, as after `merge_and_unload`. Use the peft model with its adapter unmerged"
@@ -32,10 +33,17 @@ class OtherClassError(Invalid):
 
 
 def encode_state(
-    checkpoint: Mapping[str, Any], architecture: Architecture, base: bytes, attributes: Mapping[str, Any]
+    checkpoint: Mapping[str, Any],
+    architecture: Architecture,
+    base: bytes,
+    attributes: Mapping[str, Any],
+    *,
+    part: str | None = None,
 ) -> bytes:
     """Return a checkpoint's weights as float32. Raises Invalid unless they mean the same in the owner's module."""
-    found = match_names(checkpoint, architecture, attributes)
+    found = match_names(
+        choose_state(checkpoint, architecture.weights, architecture.fixed, part), architecture, attributes
+    )
     given = {one for one in architecture.fixed if found.keys() & one.names}
     for one, published in iter_fixed_state(architecture, base) if given else ():
         if one in given and not _is_close(read_tensor(one, found), published):
@@ -45,6 +53,32 @@ def encode_state(
     with np.errstate(over="ignore"):  # validation reports infinity
         weights = {one.name: read_tensor(one, found).astype(np.float32) for one in architecture.weights}
     return encode_arrays(weights, PARAMETERS)
+
+
+def choose_state(
+    checkpoint: Mapping[str, Any], weights: tuple[StateTensor, ...], fixed: tuple[StateTensor, ...], part: str | None
+) -> dict[str, Any]:
+    """Return the tensors of a checkpoint's only model with these weights, or of the one that `part` names."""
+    chosen = choose_model(checkpoint, partial(_find_models, weights, fixed), part)
+    return {name: entry.tensor for name, entry in chosen.items()}
+
+
+def _find_models(
+    weights: tuple[StateTensor, ...], fixed: tuple[StateTensor, ...], entries: Entries
+) -> list[SavedState]:
+    known = {name: tensor for tensor in weights + fixed for name in tensor.names}
+    models = []
+    for prefix in _list_prefixes(entries, weights):
+        tensors = {
+            name: entry.tensor
+            for name, entry in entries.items()
+            if name.startswith(prefix) and (own := known.get(name.removeprefix(prefix))) and _fits(entry.tensor, own)
+        }
+        names = [next((prefix + name for name in weight.names if prefix + name in tensors), "") for weight in weights]
+        if all(names):
+            parameters = [name for name, weight in zip(names, weights, strict=True) if weight.role == PARAMETER]
+            models.append(SavedState(prefix.removesuffix("."), tensors, parameters))
+    return models
 
 
 def match_names(
@@ -72,19 +106,33 @@ def match_state(
     for name in filter(known.__contains__, found):
         _validate_shape(name, found[name], known[name])
     for name in saved:
-        # Outside of the prefix, a checkpoint may hold a loss or an optimizer's state, but no further layer.
-        is_part = name.startswith(prefix) or name.endswith((".weight", ".bias"))
-        if is_part and not name.endswith(COUNTER) and not (name.startswith(prefix) and name[len(prefix) :] in known):
-            raise OtherClassError(f"the project's model has no tensor `{name}`")
+        if not name.endswith(COUNTER) and not (name.startswith(prefix) and name.removeprefix(prefix) in known):
+            _require_harmless(name, prefix)
     return found
+
+
+def _require_harmless(name: str, prefix: str) -> None:
+    """Raise Invalid unless a tensor that the project's model lacks is a loss's, or lies beside it and is no layer's."""
+    if LOSS.search(name.removeprefix(find_common_path([name, prefix]))):
+        return
+    why = f"the project's model has no tensor `{name}`"
+    if name.startswith(prefix):
+        raise OtherClassError(why)
+    if name.endswith((".weight", ".bias")):
+        raise OtherClassError(f"{why}. If the model is only {prefix[:-1]!r}, name that {HOW_TO_CHOOSE}")
+
+
+def _list_prefixes(names: Collection[str], weights: tuple[StateTensor, ...]) -> list[str]:
+    """Return the prefixes under which the first weight may be found."""
+    prefixes = {name.removesuffix(end) for end in weights[0].names for name in names if name.endswith(f".{end}")}
+    return ["", *sorted(prefixes)]
 
 
 def find_prefix(names: Collection[str], weights: tuple[StateTensor, ...]) -> str:
     """Return the one prefix under which all weights are found."""
-    prefixes = {name.removesuffix(end) for end in weights[0].names for name in names if name.endswith(f".{end}")}
     missing = {
         prefix: [one.name for one in weights if not any(prefix + name in names for name in one.names)]
-        for prefix in ("", *sorted(prefixes))
+        for prefix in _list_prefixes(names, weights)
     }
     complete = [prefix for prefix, lacking in missing.items() if not lacking]
     if not complete:
@@ -96,6 +144,7 @@ def find_prefix(names: Collection[str], weights: tuple[StateTensor, ...]) -> str
         if _lacks_adapter(first, names):
             raise Invalid(Reason.BAD_SHAPE, f"{why}. {MERGED}")
         raise OtherClassError(why)
+    complete = [prefix for prefix in complete if not LOSS.search(prefix)] or complete  # a loss has a `weight` too
     if complete[0] and len(complete) > 1:
         places = ", ".join(repr(prefix.rstrip(".")) for prefix in complete)
         raise Invalid(Reason.BAD_SHAPE, f"found several models, {places}: save the one that you mean")
@@ -111,9 +160,14 @@ def _lacks_adapter(missing: str, names: Collection[str]) -> bool:
     return is_adapter_weight and not any(kind in name for name in names)
 
 
-def _validate_shape(name: str, tensor: Any, wanted: StateTensor) -> None:
+def _fits(tensor: Any, wanted: StateTensor) -> bool:
     shape, is_complex = tuple(tensor.shape), "complex" in str(tensor.dtype)
-    if (shape, is_complex) not in ((wanted.shape, wanted.is_complex), (wanted.stored_shape, False)):
+    return (shape, is_complex) in ((wanted.shape, wanted.is_complex), (wanted.stored_shape, False))
+
+
+def _validate_shape(name: str, tensor: Any, wanted: StateTensor) -> None:
+    if not _fits(tensor, wanted):
+        shape = tensor.shape
         kind = "complex" if wanted.is_complex else "real"
         why = f"`{name}` has the shape {list(shape)}, but the project's is {kind} with the shape {list(wanted.shape)}"
         raise OtherClassError(why)
@@ -154,8 +208,7 @@ def list_attributes(module: Any) -> dict[str, Any]:
 
 def _iter_tensors(value: Any, path: tuple[str, ...] = ()) -> Iterator[tuple[str, Any]]:
     """Yield the numeric, non-empty tensors and arrays in nested containers, with their dotted paths."""
-    is_array = isinstance(value, np.ndarray | np.generic) and value.dtype.kind in "fiubc"
-    if is_array or (hasattr(type(value), "detach") and hasattr(value, "shape")):
+    if is_tensor(value):
         if prod(value.shape):
             yield ".".join(path).replace(f"{COMPILED}.", ""), value
     elif isinstance(value, Mapping | list | tuple) and len(path) <= MAX_DEPTH:
@@ -163,9 +216,3 @@ def _iter_tensors(value: Any, path: tuple[str, ...] = ()) -> Iterator[tuple[str,
             yield from _iter_tensors(item, (*path, str(key)))
     elif hasattr(type(value), "named_modules"):  # a layer in a plain list
         yield from _iter_tensors(value.state_dict(keep_vars=True), path)
-
-
-def to_real_array(values: Any) -> NDArray[Any]:
-    """Return a tensor or an array as a dense array, in which a complex number is a last axis of two."""
-    array = to_array(values.to_dense().resolve_conj().resolve_neg() if hasattr(values, "detach") else values)
-    return np.stack([array.real, array.imag], -1) if array.dtype.kind == "c" else array

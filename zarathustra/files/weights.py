@@ -1,23 +1,17 @@
 """Converts checkpoints to the format that operators accept: safetensors with tensors named `<node>.<tensor>`.
 
-It reads safetensors (also sharded), torch files (without running their code), NumPy archives, and modules or arrays in
-memory. Wrappers are recognized by structure: a checkpoint holds one state dict, and a prefix that all names share comes
-from a wrapper. A file that is already valid is returned unchanged.
+It takes the files that `model_files` reads, and modules or arrays in memory. Wrappers are recognized by structure: a
+prefix that all names share comes from a wrapper. A file that is already valid is returned unchanged.
 """
 
-import json
 import re
-import zipfile
-from collections import OrderedDict
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
-from contextlib import suppress
-from functools import partial
-from io import BytesIO
+from collections import defaultdict
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from contextlib import contextmanager, suppress
+from math import prod
 from pathlib import Path
-from pickle import UnpicklingError
 from typing import Any, Final, Protocol, TypeAlias
 
-import numpy as np
 from numpy.typing import NDArray
 
 from zarathustra.core.errors import Invalid
@@ -33,7 +27,11 @@ from zarathustra.files.adapters import (
 from zarathustra.files.arrays import PARAMETERS, decode_arrays, encode_arrays, is_safetensors
 from zarathustra.files.checkpoints import restore_parameters
 from zarathustra.files.lora import encode_adapter
-from zarathustra.files.reading import describe_content, read_file
+from zarathustra.files.memory import require_allowance
+from zarathustra.files.model_copies import AVERAGE, SavedState, Tensors, find_copies
+from zarathustra.files.model_files import SavedModel, read_other_files
+from zarathustra.files.model_parts import COMPILED, LOSS, Entries, choose_model
+from zarathustra.files.reading import read_file
 from zarathustra.files.saved_folders import (
     SUBMIT_MODULE,
     Layout,
@@ -46,7 +44,8 @@ from zarathustra.files.saved_folders import (
     report_other_adapters,
     restore_names,
 )
-from zarathustra.files.state_dicts import COMPILED, MAX_DEPTH, OtherClassError, encode_state, list_attributes
+from zarathustra.files.state_dicts import OtherClassError, encode_state, list_attributes
+from zarathustra.files.torch_files import ADVICE, SAVE_DENSE, StoredTensor
 from zarathustra.formats.architecture import ARCHITECTURE_4, Architecture
 from zarathustra.formats.float_types import DTYPES
 from zarathustra.formats.limits import MAX_PARAMETERS_BYTES
@@ -56,17 +55,10 @@ from zarathustra.formats.module_state import COUNTER
 from zarathustra.formats.open_architecture import AnyArchitecture
 from zarathustra.formats.opt_in import list_used_formats
 from zarathustra.formats.tensor_file import Shape, find_shapes, read_tensors
-from zarathustra.starter_kit.install_source import build_install_hint
 
-MAX_INDEX_BYTES: Final = 1024 * 1024  # the index file of a sharded model
 PARTS_OF_ATTENTION: Final = ("qkv", "projection")  # the only tensors whose names have two parts
-ADVICE: Final = "save only the weights: torch.save(model.state_dict(), 'model.pt')"
-NOT_TENSORS: Final = f"the file holds more than tensors, such as a whole module, or is damaged; {ADVICE}"
-PLAIN_PICKLE: Final = (
-    "the file is a plain pickle, as from `pickle.dump` or PyTorch before 1.6, which cannot be read safely; if you "
-    f"trust it, load it yourself, and {ADVICE}"
-)
-MAPPINGS: Final = (".defaultdict", ".AttributeDict")  # mapping classes of Python and Lightning
+LAYER_SUFFIXES: Final = (".weight", ".bias", ".running_mean", ".running_var")
+COPIES_IN_MEMORY: Final = 3  # of the weights while they are encoded: the arrays, their bytes and the file
 LAYER_TENSOR: Final = re.compile(r"(^|[._])(weight|bias|running_mean|running_var)(_[a-z0-9_]+)?$")
 
 
@@ -78,49 +70,55 @@ class Module(Protocol):
 
 
 Model: TypeAlias = Module | Mapping[str, NDArray[Any]] | str | Path
-ReadPart: TypeAlias = Callable[[str], bytes]
 
 
-def encode_model(model: Model) -> bytes:
+def encode_model(model: Model, *, part: str | None = None) -> bytes:
     """Return a model's weights as the safetensors file that a project with a fixed architecture takes.
 
     Args:
         model: A torch module, its tensors by name, or the path of a checkpoint.
+        part: The key of the model that you mean, such as "ema", if the checkpoint holds several.
 
     Raises:
-        Invalid: The file is unreadable, or a tensor cannot be stored as float32.
+        Invalid: The file is unreadable or holds several models, or a tensor cannot be stored as float32.
     """
     if isinstance(model, str | Path):
-        return _read_path(Path(model), decode_model)
+        with _opening(Path(model)) as saved:
+            return _decode_model(saved, read_other_files(Path(model)), part)
     try:
-        return _encode_checkpoint(model) if isinstance(model, Mapping) else _encode_module(model)
+        return _encode_checkpoint(model, part) if isinstance(model, Mapping) else _encode_module(model, part)
     except (AttributeError, TypeError, ValueError, RuntimeError) as error:
         found, wanted = type(model).__name__, "a module, arrays by name or a path"
         raise Invalid(Reason.BAD_SHAPE, f"found a {found}, expected {wanted}", cause=error) from error
 
 
-def encode_weights(model: Model | bytes, architecture: Architecture, base: bytes = b"") -> bytes:
+def encode_weights(
+    model: Model | bytes, architecture: Architecture, base: bytes = b"", *, part: str | None = None
+) -> bytes:
     """Return a module, a state dict or a checkpoint as the weights file of a fixed architecture. Raises Invalid.
 
-    For a converted module, any fixed state and adapter settings must equal those in `base`.
+    For a converted module, any fixed state and adapter settings must equal those in `base`. `part` is as in
+    `encode_model`.
     """
     if architecture.language:
         return encode_adapter(model, architecture.language)
+    if isinstance(model, bytes) and architecture.weights:
+        return _decode_state(architecture, base, SavedModel(model), {}, part)
     if isinstance(model, bytes):
-        return fit_parameters(model, architecture, base)
+        return fit_parameters(model if part is None else _decode_model(SavedModel(model), {}, part), architecture, base)
     if not architecture.weights:
-        return fit_parameters(encode_model(model), architecture)
+        return fit_parameters(encode_model(model, part=part), architecture)
     if isinstance(model, str | Path):
-        return _encode_path(Path(model), architecture, base)
+        return _encode_path(Path(model), architecture, base, part)
     if isinstance(model, Mapping):
-        return encode_state(model, architecture, base, {})
+        return encode_state(model, architecture, base, {}, part=part)
     if not hasattr(type(model), "named_modules"):
         raise Invalid(Reason.BAD_SHAPE, f"found a {type(model).__name__}, expected a module, arrays by name or a path")
     require_same_adapters(model, base)
-    return encode_state(model.state_dict(), architecture, base, list_attributes(model))
+    return encode_state(model.state_dict(), architecture, base, list_attributes(model), part=part)
 
 
-def _encode_path(path: Path, architecture: Architecture, base: bytes) -> bytes:
+def _encode_path(path: Path, architecture: Architecture, base: bytes, part: str | None) -> bytes:
     """Convert a checkpoint, or the folder of `save_pretrained`, for an `architecture/4`."""
     layout = read_layout(base) or []
     files = locate_files(path, layout)
@@ -128,8 +126,10 @@ def _encode_path(path: Path, architecture: Architecture, base: bytes) -> bytes:
     report_changed_settings(files, layout)
     try:
         if not files or all(file.is_state_dict for file in layout):
-            return _read_path(path, partial(_decode_state, architecture, base))
-        return encode_state(read_saved_files(files, layout, list(architecture.tensors)), architecture, base, {})
+            with _opening(path) as saved:
+                return _decode_state(architecture, base, saved, read_other_files(path), part)
+        found = read_saved_files(files, layout, list(architecture.tensors)) | read_other_files(path)
+        return encode_state(found, architecture, base, {}, part=part)
     except Invalid as error:
         if files and (problem := explain_unusable_folder(architecture, base)):
             raise Invalid(error.reason, f"{problem}. {SUBMIT_MODULE}", path=path) from error
@@ -141,48 +141,53 @@ def _encode_path(path: Path, architecture: Architecture, base: bytes) -> bytes:
 
 def read_saved_files(paths: Sequence[Path], layout: Layout, names: Sequence[str]) -> dict[str, Any]:
     """Read the files of a saved module whose weights have these names. Raises Invalid for other adapter settings."""
-    files = [_read_path(path, partial(_decode_saved_file, file)) for path, file in zip(paths, layout, strict=True)]
+    files = [_read_saved_file(path, file) for path, file in zip(paths, layout, strict=True)]
     return restore_adapter_names(restore_names(files, layout), names)  # the owner may have had another version of peft
 
 
-def _decode_saved_file(file: SavedFile, content: bytes, read_part: ReadPart) -> Mapping[str, Any]:
-    if file.adapter:
-        config = _read_adapter_config(read_part)
-        compare_settings(config, file.adapter.encode())
-        require_same_model(config, file.adapter.encode())
-    return _read_tensors(content, read_part)
+def _read_saved_file(path: Path, file: SavedFile) -> Mapping[str, Any]:
+    with _opening(path) as saved:
+        if file.adapter:
+            config = _read_adapter_config(saved)
+            compare_settings(config, file.adapter.encode())
+            require_same_model(config, file.adapter.encode())
+        return saved.read_tensors()
 
 
-def _decode_state(architecture: Architecture, base: bytes, content: bytes, read_part: ReadPart) -> bytes:
+def _decode_state(
+    architecture: Architecture, base: bytes, saved: SavedModel, other_files: Mapping[str, Any], part: str | None
+) -> bytes:
     """Convert a checkpoint for an `architecture/4`. A valid weights file keeps its bytes, and so its CID."""
-    with suppress(Invalid):
-        read_tensors(content, {one.name: one.stored_shape for one in architecture.weights}, DTYPES)
-        return content
-    found, adapter_config = _decode_checkpoint(list(architecture.tensors), content, read_part)
+    if part is None and not other_files:
+        with suppress(Invalid):
+            read_tensors(saved.content, {one.name: one.stored_shape for one in architecture.weights}, DTYPES)
+            return saved.content
+    found, adapter_config = _decode_checkpoint(list(architecture.tensors), saved)
     require_same_settings(adapter_config, base)
     require_same_model(adapter_config, read_settings(base))
-    return encode_state(found, architecture, base, {})
+    return encode_state({**other_files, **found}, architecture, base, {}, part=part)
 
 
 def read_checkpoint(path: Path, names: Sequence[str]) -> tuple[Mapping[str, Any], bytes]:
     """Read a checkpoint of a module whose weights have these names. If peft saved it, also return its settings."""
-    return _read_path(path, partial(_decode_checkpoint, names))
+    with _opening(path) as saved:
+        return _decode_checkpoint(names, saved)
 
 
-def _decode_checkpoint(names: Sequence[str], content: bytes, read_part: ReadPart) -> tuple[Mapping[str, Any], bytes]:
-    found = _read_tensors(content, read_part)
+def _decode_checkpoint(names: Sequence[str], saved: SavedModel) -> tuple[Mapping[str, Any], bytes]:
+    found = saved.read_tensors()
     restored = dict(zip(_strip_wrapper_prefixes(names), names, strict=True))
     if found.keys() == restored.keys():  # `encode_model` takes the owner's `net.` for a wrapper
         return {restored[name]: one for name, one in found.items()}, b""
     adapter = restore_adapter_names(found, names)
     if adapter.keys() == found.keys():
         return found, b""
-    return adapter, _read_adapter_config(read_part)
+    return adapter, _read_adapter_config(saved)
 
 
-def _read_adapter_config(read_part: ReadPart) -> bytes:
+def _read_adapter_config(saved: SavedModel) -> bytes:
     with suppress(Invalid):
-        if config := read_part(ADAPTER_CONFIG):
+        if config := saved.read_beside(ADAPTER_CONFIG):
             return config
     why = f"this is a peft adapter without its {ADAPTER_CONFIG}, so its settings cannot be checked"
     raise Invalid(Reason.BAD_SHAPE, f"{why}. Pass the folder that `save_pretrained` wrote")
@@ -195,29 +200,30 @@ def read_base(path: Path, architecture: bytes) -> bytes:
     return encode_model(path)
 
 
-def _read_path[T](path: Path, decode: Callable[[bytes, ReadPart], T]) -> T:
-    path = find_weights_file(path)
-    content = read_file(path, max_bytes=MAX_PARAMETERS_BYTES)
+@contextmanager
+def _opening(path: Path) -> Iterator[SavedModel]:
+    """Open a model file or a saved folder, and add the file's path to any error about it."""
+    saved = SavedModel.open(path)
     try:
-        return decode(content, lambda name: read_file(path.with_name(name), max_bytes=MAX_PARAMETERS_BYTES))
+        yield saved
     except Invalid as error:
-        error.details = {"path": path, **error.details}
+        error.details = {"path": saved.path, **error.details}
         raise
 
 
-def _encode_module(model: Module) -> bytes:
+def _encode_module(model: Module, part: str | None) -> bytes:
     """Encode a torch module's state dict.
 
     If the module is or wraps a single network that `build_module` created from a project's architecture, only that
     network's trainable tensors are kept.
     """
-    parts = getattr(model, "modules", lambda: ())()
-    graphs = [part for part in parts if isinstance(getattr(part, "architecture", None), Architecture)]
-    if len(graphs) != 1:
-        return _encode_checkpoint(model.state_dict())
+    layers = getattr(model, "modules", lambda: ())()
+    graphs = [layer for layer in layers if isinstance(getattr(layer, "architecture", None), Architecture)]
+    if len(graphs) != 1 or part is not None:
+        return _encode_checkpoint(model.state_dict(), part)
     state, architecture = graphs[0].state_dict(), graphs[0].architecture
     trained = {name: state[name] for name in architecture.tensors}
-    return encode_weights(trained, architecture) if architecture.weights else _encode_checkpoint(trained)
+    return encode_weights(trained, architecture) if architecture.weights else _encode_checkpoint(trained, None)
 
 
 def fit_submission(content: bytes, architecture: AnyArchitecture, base: bytes = b"") -> bytes:
@@ -240,7 +246,7 @@ def fit_parameters(parameters: bytes, architecture: Architecture, base: bytes = 
     if architecture.language:
         return parameters
     if architecture.weights:
-        return _decode_state(architecture, base, parameters, lambda _: b"")
+        return _decode_state(architecture, base, SavedModel(parameters), {}, None)
     found = _read_shapes(parameters)
     if not found or found.keys() == architecture.tensors.keys():
         return parameters
@@ -248,25 +254,26 @@ def fit_parameters(parameters: bytes, architecture: Architecture, base: bytes = 
     return parameters if restored is None else encode_arrays(restored, PARAMETERS)
 
 
-def decode_model(content: bytes, read_part: ReadPart) -> bytes:
+def _decode_model(saved: SavedModel, other_files: Mapping[str, Any], part: str | None) -> bytes:
     """Convert a model file of any supported format to safetensors.
 
-    `read_part` reads another shard of a sharded model. Raises Invalid with BAD_HEADER if the file is not a model,
-    BAD_SHAPE if it is ambiguous, OVERSIZE if it is too large, and NO_TORCH if reading it needs torch.
+    Raises Invalid with BAD_HEADER if the file is not a model, BAD_SHAPE if it is ambiguous, OVERSIZE if it is too
+    large, and NO_TORCH if reading it needs torch.
     """
-    if is_safetensors(content) and not _needs_conversion(content):
-        return content
-    return _encode_checkpoint(_read_tensors(content, read_part))
+    may_keep = part is None and not other_files and len(saved.content) <= MAX_PARAMETERS_BYTES
+    if may_keep and is_safetensors(saved.content) and not _needs_conversion(saved.content):
+        return saved.content
+    return _encode_checkpoint({**other_files, **saved.read_tensors()}, part)
 
 
 def _needs_conversion(content: bytes) -> bool:
     """Return whether a safetensors file needs renaming or casting. A corrupt file is left for validation to reject."""
     shapes = _read_shapes(content)
     try:
-        read_tensors(content, shapes, DTYPES)
+        tensors = read_tensors(content, shapes, DTYPES)
     except Invalid as error:
         return error.reason is Reason.BAD_SHAPE
-    return () in shapes.values() or _strip_wrapper_prefixes(shapes) != list(shapes)
+    return () in shapes.values() or _strip_wrapper_prefixes(shapes) != list(shapes) or bool(_list_averages(tensors))
 
 
 def _read_shapes(content: bytes) -> Mapping[str, Shape]:
@@ -277,107 +284,62 @@ def _read_shapes(content: bytes) -> Mapping[str, Shape]:
         return {}
 
 
-def _read_tensors(content: bytes, read_part: ReadPart) -> Mapping[str, Any]:
-    """Load a model file as a mapping, which may be nested and may hold more than tensors."""
-    if is_safetensors(content):
-        return decode_arrays(content)
-    if content.startswith(b"PK\x03\x04"):
-        names = _list_archive(content)
-        if all(name.endswith(".npy") for name in names):
-            return dict(np.load(BytesIO(content), allow_pickle=False))
-        if not any(name.endswith("data.pkl") for name in names):
-            raise Invalid(Reason.BAD_HEADER, "found a zip archive: unpack it, and name the model in it")
-        return _load_torch(content)
-    if content.startswith(b"\x80"):
-        raise Invalid(Reason.BAD_HEADER, PLAIN_PICKLE)
-    if b'"weight_map"' in content[:MAX_INDEX_BYTES]:
-        return _read_shards(content, read_part)
-    raise Invalid(Reason.BAD_HEADER, f"found {describe_content(content)}, expected a model; {ADVICE}")
-
-
-def _list_archive(content: bytes) -> list[str]:
-    """List a zip archive's members. Raises Invalid(OVERSIZE) if they would unpack to more than a model's size limit."""
-    try:
-        members = zipfile.ZipFile(BytesIO(content)).infolist()
-    except (zipfile.BadZipFile, ValueError, NotImplementedError) as error:
-        raise Invalid(Reason.BAD_HEADER, "the archive is damaged: download or save it again", cause=error) from error
-    if sum(member.file_size for member in members) > 2 * MAX_PARAMETERS_BYTES:
-        raise Invalid(Reason.OVERSIZE, f"the archive holds more than a model can have; {ADVICE}")
-    return [member.filename for member in members]
-
-
-def _load_torch(content: bytes) -> Mapping[str, Any]:
-    """Load a torch file safely: none of its code runs, and objects other than tensors and containers are skipped."""
-    try:
-        import torch
-    except ImportError as error:
-        why = f"reading this file needs torch: {build_install_hint('evaluation')}"
-        raise Invalid(Reason.NO_TORCH, why) from error
-    try:
-        foreign = torch.serialization.get_unsafe_globals_in_checkpoint(BytesIO(content))
-        stand_ins: list[Any] = [
-            (_skip_mapping if name.endswith(MAPPINGS) else _SkippedObject, name) for name in foreign
-        ]
-        with torch.serialization.safe_globals(stand_ins):
-            found = torch.load(BytesIO(content), map_location="cpu", weights_only=True)
-    except (UnpicklingError, RuntimeError, EOFError, ValueError, KeyError, TypeError, AttributeError) as error:
-        raise Invalid(Reason.BAD_HEADER, NOT_TENSORS) from error
-    if isinstance(found, _SkippedObject):
-        raise Invalid(Reason.BAD_HEADER, NOT_TENSORS)
-    return found if isinstance(found, Mapping) else {}
-
-
-class _SkippedObject:
-    """Inert stand-in for a class or function that a checkpoint names, such as numpy's scalars or a configuration."""
-
-    def __init__(self, *_: object) -> None:
-        pass
-
-    def __setstate__(self, _: object) -> None:
-        pass
-
-
-def _skip_mapping(*_: object) -> OrderedDict[object, object]:
-    """Stand-in for a mapping class: torch's unpickler sets items only on dicts."""
-    return OrderedDict()
-
-
-def _read_shards(index: bytes, read_part: ReadPart) -> Mapping[str, Any]:
-    """Load the tensors of a sharded model from the files that its index lists."""
-    try:
-        names = sorted({Path(name).name for name in json.loads(index)["weight_map"].values()})
-    except (ValueError, KeyError, TypeError, AttributeError, RecursionError) as error:
-        raise Invalid(Reason.BAD_HEADER, "the index of the sharded model has no weight_map") from error
-    tensors: dict[str, Any] = {}
-    length = 0
-    for name in names:
-        part = read_part(name)
-        length += len(part)
-        if length > MAX_PARAMETERS_BYTES:
-            raise Invalid(Reason.OVERSIZE, "the model's shards are too large in total", limit=MAX_PARAMETERS_BYTES)
-        if b'"weight_map"' in part[:MAX_INDEX_BYTES] and not is_safetensors(part):
-            raise Invalid(Reason.BAD_HEADER, "the index of the sharded model lists another index", name=name)
-        tensors |= _read_tensors(part, read_part)
-    return tensors
-
-
-def _encode_checkpoint(found: Mapping[str, Any]) -> bytes:
-    tensors = _find_state_dict(found)
-    return encode_arrays(dict(zip(_strip_wrapper_prefixes(tensors), tensors.values(), strict=True)), PARAMETERS)
-
-
-def _find_state_dict(found: Mapping[str, Any]) -> Mapping[str, Any]:
-    """Find the state dict in a checkpoint. Raises Invalid(BAD_SHAPE) unless there is exactly one."""
-    models = dict(_iter_state_dicts(found))
-    # A checkpoint may also hold RNG state, a loss history or class weights. None of those has layer names.
-    layered = {place: one for place, one in models.items() if any(map(_is_layer_tensor, one))}
-    models = layered or models
-    if not models:
+def _encode_checkpoint(found: Mapping[str, Any], part: str | None) -> bytes:
+    entries = choose_model(found, _find_state_dicts, part)
+    if not (models := _find_state_dicts(entries)):
         raise Invalid(Reason.BAD_SHAPE, f"found no named tensors; {ADVICE}")
-    if len(models) > 1:
-        names = ", ".join(map(repr, models))
-        raise Invalid(Reason.BAD_SHAPE, f"found several models, {names}: save the one that you mean")
-    return next(iter(models.values()))
+    tensors = models[0].tensors
+    _require_allowed_size(tensors)
+    names = _strip_wrapper_prefixes(str(entries[name].key) for name in tensors)
+    return encode_arrays(dict(zip(names, tensors.values(), strict=True)), PARAMETERS)
+
+
+def _find_state_dicts(entries: Entries) -> list[SavedState]:
+    """Return the state dicts in a checkpoint, without scalars: those are counters or losses, and no op stores one."""
+    places: dict[str, dict[str, Any]] = defaultdict(dict)
+    for name, entry in entries.items():
+        if isinstance(entry.key, str) and entry.tensor.shape and not name.endswith(COUNTER):
+            places[entry.place][name] = entry.tensor
+    places = {place: tensors for place, tensors in places.items() if not LOSS.search(place)} or places
+    # A checkpoint may also hold RNG state, a loss history or class weights. None of those has layer names.
+    layered = {}
+    for place, tensors in places.items():
+        if layers := {name for name in tensors if _is_layer_tensor(str(entries[name].key))}:
+            # Integers beside layers are indices or a generator's state.
+            layered[place] = {name: one for name, one in tensors.items() if name in layers or not _is_integer(one)}
+    models = [SavedState(place, _drop_averages(place, tensors)) for place, tensors in (layered or places).items()]
+    # An average that is no whole model takes the rest, such as BatchNorm's statistics, from the one that it follows.
+    return [model for model in models if not any(_is_partial_average(model, other) for other in models)]
+
+
+def _is_partial_average(model: SavedState, other: SavedState) -> bool:
+    is_smaller_average = AVERAGE.search(model.place) is not None and len(model.tensors) < len(other.tensors)
+    return is_smaller_average and bool(find_copies(other, model.tensors))
+
+
+def _drop_averages(place: str, tensors: Tensors) -> Tensors:
+    averages = _list_averages({name.removeprefix(f"{place}."): tensor for name, tensor in tensors.items()})
+    return {name: tensor for name, tensor in tensors.items() if name.removeprefix(f"{place}.") not in averages}
+
+
+def _list_averages(state: Tensors) -> set[str]:
+    """Return the buffers in which a wrapper averages most of a state dict. An averaged submodule may be the model's."""
+    averages = {name for name in state if AVERAGE.search(name) and not name.endswith(LAYER_SUFFIXES)}
+    rest = SavedState("", {name: one for name, one in state.items() if name not in averages and not LOSS.search(name)})
+    repeated = {rest.find_namesake(name, state[name]) for name in averages} - {None}
+    return averages if len(repeated) > 1 and 2 * len(repeated) > len(rest.learned) else set()
+
+
+def _require_allowed_size(tensors: Tensors) -> None:
+    """Raise Invalid(OVERSIZE) before weights are read that no project takes, or that their files cannot contain."""
+    stored = [tensor for tensor in tensors.values() if isinstance(tensor, StoredTensor)]
+    values = sum(prod(tensor.shape) for tensor in stored)
+    if 2 * values > MAX_PARAMETERS_BYTES:  # even in 16 bits
+        raise Invalid(
+            Reason.OVERSIZE, "the model has too many weights", weights=values, limit=MAX_PARAMETERS_BYTES // 2
+        )
+    file_bytes = sum({tensor.file_bytes for tensor in stored})
+    require_allowance(COPIES_IN_MEMORY * 4 * values, file_bytes, SAVE_DENSE)
 
 
 def _is_layer_tensor(name: str) -> bool:
@@ -386,24 +348,6 @@ def _is_layer_tensor(name: str) -> bool:
 
 def _is_integer(tensor: Any) -> bool:
     return "int" in str(tensor.dtype)
-
-
-def _iter_state_dicts(found: Mapping[str, Any], place: str = "") -> Iterator[tuple[str, Mapping[str, Any]]]:
-    """Yield each candidate state dict in a nested checkpoint, with its dotted path.
-
-    Optimizer state is skipped, because its keys are numbers. Scalars are skipped too: they are batch counters or
-    losses, and no op stores one.
-    """
-    named = {name: one for name, one in found.items() if isinstance(name, str) and not name.endswith(COUNTER)}
-    tensors = {name: one for name, one in named.items() if hasattr(one, "dtype") and getattr(one, "shape", None)}
-    if any(map(_is_layer_tensor, tensors)):  # integers beside layers are indices or a generator's state
-        tensors = {name: one for name, one in tensors.items() if _is_layer_tensor(name) or not _is_integer(one)}
-    if tensors:
-        yield place, tensors
-    if place.count(".") < MAX_DEPTH:
-        for name, one in named.items():
-            if isinstance(one, Mapping):
-                yield from _iter_state_dicts(one, f"{place}.{name}".lstrip("."))
 
 
 def _strip_wrapper_prefixes(tensors: Iterable[str]) -> list[str]:

@@ -86,7 +86,7 @@ def test_model_is_extracted_from_a_checkpoint_with_an_optimizer(tmp_path: Path) 
 
 
 def test_file_with_two_models_is_rejected_and_names_both(tmp_path: Path) -> None:
-    torch.save({"model": STATE, "ema": STATE}, tmp_path / "model.pt")
+    torch.save({"model": STATE, "ema": {name: 2 * values for name, values in STATE.items()}}, tmp_path / "model.pt")
     with pytest.raises(Invalid, match="several models, 'model', 'ema'"):
         read_parameters(tmp_path / "model.pt")
 

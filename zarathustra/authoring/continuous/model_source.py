@@ -23,8 +23,9 @@ from zarathustra.converters.modules.trainability import format_names
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.files.adapters import compare_settings, describe_adapter
+from zarathustra.files.model_files import read_other_files
 from zarathustra.files.saved_folders import find_weights_file, locate_files, report_other_adapters
-from zarathustra.files.state_dicts import match_state, read_tensor
+from zarathustra.files.state_dicts import choose_state, match_state, read_tensor
 from zarathustra.files.user_files import read_text
 from zarathustra.files.weights import read_checkpoint, read_saved_files
 from zarathustra.formats.module_state import ATTRIBUTE, StateTensor
@@ -38,7 +39,7 @@ def read_own_file(path: Path) -> OwnFile:
     return OwnFile(path, read_text(path, max_bytes=MAX_SOURCE_BYTES).replace("\r\n", "\n").replace("\r", "\n"))
 
 
-def build_module(name: str, checkpoint: Path | None) -> tuple[torch.nn.Module, str]:
+def build_module(name: str, checkpoint: Path | None, part: str | None = None) -> tuple[torch.nn.Module, str]:
     """Build the module that `FILE:Class` or `FILE:Class(arguments)` names, and return it with its source."""
     stem, separator, expression = name.partition(".py:")
     if not separator or not expression:
@@ -52,7 +53,7 @@ def build_module(name: str, checkpoint: Path | None) -> tuple[torch.nn.Module, s
     if not isinstance(module, torch.nn.Module):
         raise Invalid(Reason.BAD_SETTING, f"{expression} is not a torch module, but {type(module).__name__}")
     if checkpoint is not None:
-        _load_checkpoint(module, checkpoint)
+        _load_checkpoint(module, checkpoint, part)
     return module, f"{file.source.rstrip()}\n\n\n# The project's model is {' '.join(expression.split())}\n"
 
 
@@ -63,29 +64,32 @@ def load_function(module: str, expression: str) -> Any:
         return eval(expression, file.execute())  # noqa: S307  (the user's own code)
 
 
-def _load_checkpoint(module: torch.nn.Module, path: Path) -> None:
+def _load_checkpoint(module: torch.nn.Module, path: Path, part: str | None) -> None:
     from safetensors.torch import load_file
 
-    if path.is_file():
+    if path.is_file() and part is None:
         with suppress(Exception):  # only torch's own loading initializes lazy layers, and restores extra state
             state = load_file(path) if path.suffix == ".safetensors" else torch.load(path, "cpu", weights_only=True)
             module.load_state_dict(state)
             return
     try:
-        _load_submission(module, path)
+        _load_submission(module, path, part)
     except Invalid as error:
         why = f"{path.name} is not this module's state dict: {error.message}"
         raise Invalid(error.reason, why, **error.details) from error
 
 
-def _load_submission(module: torch.nn.Module, path: Path) -> None:
+def _load_submission(module: torch.nn.Module, path: Path, part: str | None) -> None:
     """Load any checkpoint that `submit` reads. Unless it is an adapter, it must have the whole state dict."""
     require_initialized(module)
     saved, trainable = [one for one in describe_tensors(module) if one.role != ATTRIBUTE], list_trainable(module)
     if not (weights := tuple(one for one in saved if one.name in trainable)):
         raise Invalid(Reason.BAD_ARGUMENT, "the module has no trainable parameters")
     checkpoint, is_adapter = _read_submission(module, path, saved)
-    found = match_state(checkpoint, weights, tuple(one for one in saved if one.name not in trainable), {})
+    fixed = tuple(one for one in saved if one.name not in trainable)
+    found = match_state(
+        choose_state({**read_other_files(path), **checkpoint}, weights, fixed, part), weights, fixed, {}
+    )
     state = {one.name: restore_tensor(one, read_tensor(one, found)) for one in saved if found.keys() & one.names}
     missing = [one.name for one in saved if one.name not in state]
     if missing and not is_adapter:  # the module's own values may be random, which would publish an untrained baseline

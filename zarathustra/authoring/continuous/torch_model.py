@@ -16,7 +16,7 @@ from zarathustra.converters.patched_methods import view_as
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.files.arrays import to_array
-from zarathustra.files.state_dicts import COMPILED
+from zarathustra.files.model_parts import COMPILED
 from zarathustra.formats.architecture import MAX_INPUTS
 from zarathustra.scoring.owner_code.arrays import Array
 

@@ -22,7 +22,7 @@ from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.datasets.arrays import Arrays, ArraySet
 from zarathustra.drafting.options import Options
-from zarathustra.files.state_dicts import COMPILED
+from zarathustra.files.model_parts import COMPILED
 from zarathustra.formats.architecture import MAX_INPUTS
 from zarathustra.formats.ops.operations import MAX_DIMENSION
 

@@ -32,7 +32,7 @@ from zarathustra.datasets.arrays import (
     to_columns,
 )
 from zarathustra.drafting.options import Options
-from zarathustra.files.state_dicts import COMPILED
+from zarathustra.files.model_parts import COMPILED
 
 TRAINER_BATCH_ROWS: Final = 8  # the default of transformers' Trainer
 TRAINER_LABELS: Final = ("label", "label_ids")  # its collators rename these to `labels`

@@ -23,6 +23,7 @@ class ModelFile:
     path: Path
     accepted: Accepted
     fitted_on: Path | None = None
+    part: str | None = None
 
 
 def model_argument(command: F) -> F:
@@ -30,10 +31,15 @@ def model_argument(command: F) -> F:
 
     @click.argument("parameters", metavar="ENTRY", type=FILE_OR_FOLDER)
     @click.option("--fitted-on", type=FILE, help="The table that you passed to `fit`, to check it for edited columns.")
+    @click.option(
+        "--part", metavar="KEY", help="The model to take from a checkpoint that holds several, such as `ema`."
+    )
     @accept_options
     @wraps(command)
-    def with_model(*args: Any, parameters: Path, fitted_on: Path | None, accepted: Accepted, **options: Any) -> Any:
-        return command(*args, parameters=ModelFile(parameters, accepted, fitted_on), **options)
+    def with_model(
+        *args: Any, parameters: Path, fitted_on: Path | None, part: str | None, accepted: Accepted, **options: Any
+    ) -> Any:
+        return command(*args, parameters=ModelFile(parameters, accepted, fitted_on, part), **options)
 
     return cast(F, with_model)
 
@@ -50,7 +56,9 @@ min_reward_option = click.option(
 async def prepare_model(reader: Reader, project_id: int, file: ModelFile, steps: Steps) -> CheckedModel:
     """Convert a model and print its scores. The caller decides on its findings."""
     with warnings.catch_warnings(record=True) as caught:
-        model = await convert_and_check(reader, ProjectId(project_id), file.path, fitted_on=file.fitted_on)
+        model = await convert_and_check(
+            reader, ProjectId(project_id), file.path, fitted_on=file.fitted_on, part=file.part
+        )
     for one in caught:
         print_notice(steps, Notice("warning", str(one.message), is_warning=True))
     if (check := model.check) is None:

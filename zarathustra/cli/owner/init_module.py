@@ -31,7 +31,7 @@ from zarathustra.telemetry.status_line import reporting_progress
 Rule = tuple[bool, Sequence[str], str]  # whether it applies, the options that it then forbids, and why
 
 MODULE_OPTIONS: Final = (
-    *("module", "evaluator", "weights", "goal", "higher_is_better", "best", "reward", "duration"),
+    *("module", "evaluator", "weights", "part", "goal", "higher_is_better", "best", "reward", "duration"),
     *("packages", "max_new_tokens", "rank", "call", "env", *ENVIRONMENT_OPTIONS),
 )
 SHARED_OPTIONS: Final = ("metric", "licence", "after", "accept")
@@ -51,7 +51,7 @@ TEST_OPTIONS: Final = (
 )
 # The options that a competition on a module shares with a continuous project, and with other competitions.
 WITH_TEST: Final = (
-    *("module", "weights", "higher_is_better", "best", *SHARED_OPTIONS),
+    *("module", "weights", "part", "higher_is_better", "best", *SHARED_OPTIONS),
     *("deadline", "prize", "guaranteed", "full_gain", "is_invited", "entries", "links", "drop_box"),
     *("target", "other_targets", "weight", "group", "dropped", "positive_class", "tokenizer"),
 )
@@ -92,6 +92,7 @@ def module_options(command: Callable[..., None]) -> Callable[..., None]:
             type=PathType(exists=True, path_type=Path),
             help="With --module: the trained checkpoint to beat. An untrained model gives rewards away.",
         ),
+        click.option("--part", metavar="KEY", help="The model to take if --weights holds several, such as `ema`."),
         click.option(
             "--goal",
             type=float,
@@ -197,6 +198,7 @@ def list_test_rules(given: Mapping[str, Any], *, has_data: bool) -> list[Rule]:
         (not has_data, ("test",), "needs --data, the training rows"),
         ("deadline" not in given, ("test",), "needs a --deadline, such as 2027-02-01"),
         ("after" in given, ("weights",), "cannot be combined with --after, which starts from the winner"),
+        ("weights" not in given, ("part",), "needs --weights"),
         (True, others, "cannot be combined with --test"),
     ]
 
@@ -215,7 +217,7 @@ def init_module_competition(
         accepted = parse_module_accept(accept, force=force, after=given.get("after"))
         module, source = settings.pop("module"), ""
         if not is_chat_file(data) or ".py:" in module:
-            module, source = build_module(module, settings.pop("weights", None))
+            module, source = build_module(module, settings.pop("weights", None), settings.pop("part", None))
         elif "weights" in settings:
             raise click.UsageError("--weights needs a --module in a Python file")
         own = {field.name: settings.pop(field.name) for field in fields(ModuleOptions) if field.name in settings}
@@ -274,4 +276,4 @@ def _load_model(given: Mapping[str, Any], env: Any) -> tuple[Any, str | None]:
 
     if is_saved_model(given):
         return load_saved_model(Path(given["module"]), given.get("vec_normalize"), env), None
-    return build_module(given["module"], given.get("weights"))
+    return build_module(given["module"], given.get("weights"), given.get("part"))

@@ -44,7 +44,7 @@ from zarathustra.converters.torch_utils import copy_module
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.files.adapters import list_adapters
-from zarathustra.files.state_dicts import to_real_array
+from zarathustra.files.arrays import to_real_array
 from zarathustra.formats.architecture import (
     MAX_INPUTS,
     MAX_MODULE_NODES,

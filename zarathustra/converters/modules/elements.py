@@ -23,7 +23,7 @@ from zarathustra.converters.graph.builder import POSITION, Array, Value, apply, 
 from zarathustra.converters.graph.shaping import align_shape, broadcast, concatenate, squeeze_shape, take
 from zarathustra.converters.modules.selection import list_varying_axes, select
 from zarathustra.core.errors import Invalid
-from zarathustra.files.state_dicts import to_real_array
+from zarathustra.files.arrays import to_real_array
 from zarathustra.formats.ops.costs import Shape
 
 FIRST_VALUE: Final = 2  # among the sources of elements, after the constants and the weights

@@ -23,7 +23,7 @@ from zarathustra.converters.modules.seeding import copy_with_seeded_weights, sam
 from zarathustra.converters.modules.state import copy_for_evaluation, get_float_type, perturb
 from zarathustra.converters.modules.verification import JITTER
 from zarathustra.converters.torch_utils import copy_module
-from zarathustra.files.state_dicts import to_real_array
+from zarathustra.files.arrays import to_real_array
 from zarathustra.formats.module_state import StateTensor
 
 MAX_PROBES: Final = 8

@@ -16,7 +16,9 @@ from zarathustra.converters.modules.policies import Normalizer
 from zarathustra.converters.torch_utils import copy_module
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
-from zarathustra.files.state_dicts import COMPILED, list_attributes, to_real_array
+from zarathustra.files.arrays import to_real_array
+from zarathustra.files.model_parts import COMPILED
+from zarathustra.files.state_dicts import list_attributes
 from zarathustra.formats.module_state import ATTRIBUTE, BUFFER, COUNTER, PARAMETER, StateTensor
 
 

@@ -34,7 +34,7 @@ from zarathustra.converters.modules.rewrites import REWRITES
 from zarathustra.converters.onnx.interpreter import MALFORMED
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
-from zarathustra.files.state_dicts import to_real_array
+from zarathustra.files.arrays import to_real_array
 
 CONVERTERS: Final = OPS | LAYERS
 # Operators that only move elements, and the positions of their data. They are converted by running them on the ids.

@@ -14,6 +14,7 @@ from zarathustra.core.findings import Accepted, Finding, Rule, collect_findings,
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Cid, ProjectId
 from zarathustra.files.arrays import decode_arrays
+from zarathustra.files.model_files import read_head
 from zarathustra.files.reading import WHOLE_MODELS, describe_content, read_file
 from zarathustra.files.sb3 import is_sb3_model
 from zarathustra.files.weights import encode_model, encode_weights
@@ -59,7 +60,7 @@ async def fetch_architecture(reader: Reader, project_id: ProjectId) -> AnyArchit
 
 
 async def convert_model(
-    reader: Reader, project_id: ProjectId, model: Any, *, accepted: Accepted = frozenset()
+    reader: Reader, project_id: ProjectId, model: Any, *, accepted: Accepted = frozenset(), part: str | None = None
 ) -> tuple[bytes, Usage | None]:
     """Convert a contributor's model to the file that a project accepts. Return the file and its resource usage.
 
@@ -72,19 +73,21 @@ async def convert_model(
     `accepted`, such as a module that computes something else than the project's model.
     """
     architecture = await fetch_architecture(reader, project_id)
+    _validate_part(architecture, part)
     with collect_findings(accepted) as findings:
-        converted = await _convert(reader, project_id, model, architecture, None, findings.append)
+        converted = await _convert(reader, project_id, model, architecture, None, findings.append, part)
     decide_and_warn(findings, accepted, warn_user)
     return converted
 
 
 async def convert_and_check(
-    reader: Reader, project_id: ProjectId, model: Any, *, fitted_on: Any = None
+    reader: Reader, project_id: ProjectId, model: Any, *, fitted_on: Any = None, part: str | None = None
 ) -> CheckedModel:
     """Convert a model as `convert_model` does, score it on the training rows, and return it with all findings."""
     if isinstance(model, str | Path):
         restore_champion_records(Path(model).parent)
     architecture, artefacts, looks_for_edits = await fetch_architecture(reader, project_id), None, False
+    _validate_part(architecture, part)
     with collect_findings() as findings:
         if isinstance(architecture, OpenArchitecture):
             is_converted = fitted_on is None and is_model_file(await asyncio.to_thread(_read_if_file, model))
@@ -101,9 +104,14 @@ async def convert_and_check(
             model = await asyncio.to_thread(
                 _import_for_project, artefacts, architecture, model, findings.append, fitted_on, needs_fitted_on=True
             )
-        content, usage = await _convert(reader, project_id, model, architecture, artefacts, findings.append)
+        content, usage = await _convert(reader, project_id, model, architecture, artefacts, findings.append, part)
     check = await _check_labels(reader, project_id, artefacts, content, looks_for_edits=looks_for_edits)
     return CheckedModel(content, usage, check, (*findings, *(check.findings if check else ())))
+
+
+def _validate_part(architecture: AnyArchitecture, part: str | None) -> None:
+    if part is not None and (isinstance(architecture, OpenArchitecture) or architecture.language):
+        raise Invalid(Reason.BAD_SETTING, "this project takes no checkpoints, so leave out `part` (--part)")
 
 
 async def _fetch_for_check(reader: Reader, project_id: ProjectId, report: Report) -> Artefacts | None:
@@ -136,17 +144,18 @@ async def _convert(
     architecture: AnyArchitecture,
     artefacts: Artefacts | None,
     report: Report,
+    part: str | None = None,
 ) -> tuple[bytes, Usage | None]:
-    content = await asyncio.to_thread(_read_if_file, model)
     if not isinstance(architecture, OpenArchitecture):
         if is_sb3_model(model):
             model = _read_policy(model, architecture, report)
         if architecture.language:
             return await asyncio.to_thread(encode_weights, model, architecture), None
-        _require_weights_only(model, content)
+        await asyncio.to_thread(_require_weights_only, model)
         if architecture.weights:
-            return await _convert_state(reader, project_id, model, architecture, report), None
-        return await asyncio.to_thread(encode_model, model), None
+            return await _convert_state(reader, project_id, model, architecture, report, part), None
+        return await asyncio.to_thread(encode_model, model, part=part), None
+    content = await asyncio.to_thread(_read_if_file, model)
     if not is_model_file(content):
         artefacts = artefacts or await _fetch_artefacts(reader, project_id)
         if setup := artefacts.spec.prediction_files:
@@ -167,12 +176,12 @@ def _read_policy(model: Any, architecture: Architecture, report: Report) -> Any:
 
 
 async def _convert_state(
-    reader: Reader, project_id: ProjectId, model: Any, architecture: Architecture, report: Report
+    reader: Reader, project_id: ProjectId, model: Any, architecture: Architecture, report: Report, part: str | None
 ) -> bytes:
     """Convert the weights of an owner's module. The base is large, so it is downloaded only if it is needed."""
     base = await _fetch_base(reader, project_id) if architecture.fixed or _is_saved_by_library(model) else b""
-    weights = await asyncio.to_thread(encode_weights, model, architecture, base)
-    if _is_own_module(model):
+    weights = await asyncio.to_thread(encode_weights, model, architecture, base, part=part)
+    if _is_own_module(model) and part is None:  # the module's `forward` may use another part
         base = base or await _fetch_base(reader, project_id)
         for finding in await asyncio.to_thread(_compare_with_project, model, architecture, weights, base):
             report(finding)
@@ -227,8 +236,8 @@ def _read_if_file(model: Any) -> bytes:
     return model if isinstance(model, bytes) else b""
 
 
-def _require_weights_only(model: Any, content: bytes) -> None:
-    found = describe_content(content)
+def _require_weights_only(model: Any) -> None:
+    found = describe_content(read_head(Path(model)) if isinstance(model, str | Path) else _read_if_file(model))
     if hasattr(model, "predict") and not hasattr(type(model), "state_dict"):
         found = f"a {type(model).__name__}"
     elif found not in WHOLE_MODELS.values():

@@ -91,7 +91,10 @@ def test_fixed_state_may_differ_in_its_last_bits():
     ("change", "message"),
     [
         (lambda state: state | {"head.weight": -state["head.weight"]}, "ties tokens.weight and head.weight"),
-        (lambda state: {"model": state, "ema": state}, "several models, 'ema', 'model'"),
+        (
+            lambda state: {"model": state, "ema": {name: 2 * one for name, one in state.items()}},
+            "several models, 'ema', 'model'",
+        ),
         (lambda state: state | {"places": 1j * state["places"]}, "is real"),
         (lambda _: 7, "expected a module"),
     ],

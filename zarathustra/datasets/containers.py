@@ -5,7 +5,6 @@ import gzip
 import lzma
 import re
 import zipfile
-import zlib
 from collections.abc import Callable, Mapping
 from io import BytesIO
 from pathlib import Path, PurePosixPath
@@ -17,7 +16,7 @@ from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.datasets.tables.table import refuse
 from zarathustra.files.memory import require_allowance
-from zarathustra.files.reading import read_file
+from zarathustra.files.reading import read_file, translate_read_errors
 
 COMPRESSED_ENDINGS: Final = frozenset({".gz", ".bz2", ".xz", ".zst", ".zip"})
 TABLE_ENDINGS: Final = frozenset({".csv", ".tsv", ".parquet", ".feather", ".json", ".jsonl", ".xlsx", ".xls", ".ods"})
@@ -28,8 +27,6 @@ _OPENERS: Final[Mapping[bytes, Callable[[BytesIO], Any]]] = {
     rb"\xfd7zXZ": lzma.open,
     rb"\x28\xb5\x2f\xfd": lambda file: pa.CompressedInputStream(file, "zstd"),
 }
-# RuntimeError: a zip archive with a password, or with an unknown compression method
-DAMAGE: Final = (OSError, EOFError, RuntimeError, zlib.error, lzma.LZMAError, zipfile.BadZipFile, pa.ArrowException)
 
 
 def read_unpacked(path: Path, *, max_bytes: int) -> bytes:
@@ -40,15 +37,13 @@ def read_unpacked(path: Path, *, max_bytes: int) -> bytes:
     """
     content = read_file(path, max_bytes=max_bytes)
     file_bytes = len(content)
-    try:
+    with translate_read_errors("the compressed file, which is damaged or incomplete, or has a password", path=path):
         if content.startswith(b"PK\x03\x04") and identify_zip(content) == "archive":
             with zipfile.ZipFile(BytesIO(content)) as archive:
                 content = _read_limited(archive.open(_choose_member(archive.namelist())), max_bytes, file_bytes)
         for magic, open_stream in _OPENERS.items():
             if re.match(magic, content):
                 content = _read_limited(open_stream(BytesIO(content)), max_bytes, file_bytes)
-    except (*DAMAGE, ValueError) as error:
-        raise refuse("cannot unpack the file: it is damaged or incomplete, or has a password", path=path) from error
     if content[257:263] in (b"ustar\0", b"ustar "):
         raise refuse("the file is a tar archive: unpack it first", path=path)
     return content

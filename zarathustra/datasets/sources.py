@@ -1,8 +1,8 @@
 """Loads data for training or prediction. A file's format is recognized by its content, not by its name."""
 
 import re
-from collections.abc import Callable, Iterator, Mapping, Sequence
-from contextlib import contextmanager
+from collections.abc import Callable, Mapping, Sequence
+from contextlib import AbstractContextManager
 from dataclasses import replace
 from functools import partial
 from pathlib import Path
@@ -12,7 +12,7 @@ import pyarrow as pa
 from numpy.typing import NDArray
 
 from zarathustra.core.decoding import NotUnicodeError
-from zarathustra.datasets.containers import DAMAGE, identify_zip, read_unpacked
+from zarathustra.datasets.containers import identify_zip, read_unpacked
 from zarathustra.datasets.tables import arrow_files
 from zarathustra.datasets.tables.cells import POINT
 from zarathustra.datasets.tables.columns import build_table, parse_columns
@@ -28,7 +28,8 @@ from zarathustra.datasets.tables.table import (
     refuse,
 )
 from zarathustra.datasets.tables.workbooks import read_workbook
-from zarathustra.files.reading import describe_content
+from zarathustra.files.memory import CELL_BYTES, require_allowance
+from zarathustra.files.reading import describe_content, translate_read_errors
 from zarathustra.formats.preprocessing import CategoryColumn, Column, RawColumn, Tabular, list_labels
 
 __all__ = [
@@ -48,6 +49,9 @@ __all__ = [
 
 MAX_TABLE_BYTES: Final = 1 << 30  # unpacked; a CSV file needs about four times its size in memory. Parquet is streamed
 HEAD_BYTES: Final = 4_096  # from which the format is recognized
+# A compressed file counts towards the cap on memory with its unpacked size, up to this many times its own. Parsing
+# expands even an honest table again, so the two factors would otherwise add up to more than the cap.
+USUAL_COMPRESSION: Final = 10
 _JSON: Final = re.compile(rb'\s*(\{\s*["}]|\[\s*([\[{\]]|[-0-9"][^\]\n]*,))')
 _NOT_A_TABLE: Final = re.compile(
     rb"(?i)version https://git-lfs|%PDF|\x93NUMPY|\x80[\x02-\x05]|\s*<(!doctype|!--|\?xml|html|head|body|table\b)"
@@ -162,9 +166,10 @@ def _read(source: Any, request: Request, max_bytes: int | None = None) -> RawTab
     if is_image_folder(path):
         raise refuse("the folder holds no Parquet files: name a table's file", path=path)
     if is_parquet(path):
-        return arrow_files.read_parquet(path, request)
+        return arrow_files.read_parquet(path, request, arrow_files.count_parquet_bytes(path))
+    content = read_unpacked(path, max_bytes=max_bytes or MAX_TABLE_BYTES)
     try:
-        return parse_content(read_unpacked(path, max_bytes=max_bytes or MAX_TABLE_BYTES), request, path)
+        return parse_content(content, request, path, packed_bytes=path.stat().st_size)
     except NotUnicodeError as error:
         raise explain_encoding_error(error, path, is_table=True) from error
 
@@ -177,35 +182,43 @@ def is_parquet(path: Path) -> bool:
         return re.match(rb"PAR[1E][^ -~]", file.read(5)) is not None
 
 
-def parse_content(content: bytes, request: Request, path: Path) -> RawTable:
+def parse_content(content: bytes, request: Request, path: Path, *, packed_bytes: int = 0) -> RawTable:
     """Split the bytes of a table in any format into cells. `path` names it in errors.
 
-    Raises Invalid or NotUnicodeError.
+    `packed_bytes` is the size of the file from which they were unpacked. Raises Invalid or NotUnicodeError.
     """
+    file_bytes = min(len(content), USUAL_COMPRESSION * packed_bytes or len(content))
+    with _translate_read_errors(path):
+        raw = _parse_binary(content, request, file_bytes)
+    raw = raw or _parse_text(content, request, path, file_bytes)
+    if not request.is_training:  # no row is left out, and each cell becomes a float64 or a reference
+        require_allowance(len(raw.lines) * raw.cells.num_columns * CELL_BYTES, file_bytes)
+    return raw
+
+
+def _parse_binary(content: bytes, request: Request, file_bytes: int) -> RawTable | None:
     if re.match(rb"PAR1[^ -~]", content):
-        return arrow_files.read_parquet(content, request)
+        return arrow_files.read_parquet(content, request, file_bytes)
     if content.startswith((b"ARROW1\0", b"FEA1\0", b"\xff\xff\xff\xff")):
-        return arrow_files.read_feather(content, request)
+        return arrow_files.read_feather(content, request, file_bytes)
     if content.startswith(b"PK\x03\x04") and identify_zip(content) == "npz":
-        return arrow_files.read_npz(content, request)
+        return arrow_files.read_npz_table(content, request, file_bytes)
     if content.startswith((b"PK\x03\x04", b"\xd0\xcf\x11\xe0")):
-        return read_workbook(content, request)
+        return read_workbook(content, request, file_bytes)
+    return None
+
+
+def _parse_text(content: bytes, request: Request, path: Path, file_bytes: int) -> RawTable:
     is_wide = content.startswith((b"\xff\xfe", b"\xfe\xff", b"\0\0\xfe\xff"))  # UTF-16 or UTF-32
     head = content[:HEAD_BYTES].replace(b"\0", b"").lstrip(b"\xef\xbb\xbf\xfe\xff")
     if _JSON.match(head):
-        return read_json(content, request)
+        return read_json(content, request, file_bytes)
     if _NOT_A_TABLE.match(head) or (not is_wide and len(_BINARY.findall(head)) * 100 > len(head)):
         found = describe_content(content[:HEAD_BYTES], is_binary=True)
         raise refuse(f"found {found}; expected a table: CSV, Parquet, Feather, JSON, Excel or npz", path=path)
-    return split_csv(content, request, path.name)
+    return split_csv(content, request, path.name, file_bytes)
 
 
-@contextmanager
-def _translate_read_errors(source: Any) -> Iterator[None]:
-    try:
-        yield
-    except MemoryError as error:  # Arrow's is also an ArrowException, but the file is not damaged
-        raise refuse("there is not enough memory to read the table: use fewer rows or columns") from error
-    except (*DAMAGE, UnicodeError) as error:
-        details = {"path": source} if isinstance(source, Path | str) else {}
-        raise refuse(f"cannot read the table: {str(error)[:200]}", **details) from error
+def _translate_read_errors(source: Any) -> AbstractContextManager[None]:
+    details: dict[str, Any] = {"path": source} if isinstance(source, Path | str) else {}
+    return translate_read_errors("the table", **details)

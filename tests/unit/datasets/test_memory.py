@@ -1,7 +1,9 @@
 """A small file whose table would take gigabytes is refused with its cause."""
 
 import gzip
+import io
 import json
+import zipfile
 
 import numpy as np
 import openpyxl
@@ -11,6 +13,7 @@ from pyarrow import feather, parquet
 
 from zarathustra.core.config_files import parse_toml
 from zarathustra.core.errors import Invalid
+from zarathustra.datasets.arrays import read_array_set
 from zarathustra.datasets.sources import load_cells
 from zarathustra.datasets.tables import arrow_files
 from zarathustra.datasets.tables.table import find_column
@@ -23,10 +26,23 @@ WRITERS = {
     "npz": lambda file: np.savez_compressed(file, y=ZEROS),
     "feather": lambda file: feather.write_feather(pa.table({"y": ZEROS}), file, compression="zstd"),
     "parquet": lambda file: parquet.write_table(pa.table({"y": ZEROS}), file),
+    "parsed gzip": lambda file: file.write(gzip.compress(b"y\n" + b"0\n" * 60_000)),
+    "parsed json": lambda file: file.write(gzip.compress(b'{"y":0}\n' * 10_000)),
+    "feather in gzip": lambda file: file.write(gzip.compress(encode_feather(pa.table({"y": ZEROS}), "lz4"))),
+    "nulls": lambda file: file.write(encode_feather(pa.table({"y": pa.nulls(10**6)}))),
+    "bytes in npz": lambda file: np.savez_compressed(file, y=np.zeros(500_000, np.int8)),
+    "long nested keys": lambda file: file.write(json.dumps([{"k" * 20_000: dict.fromkeys(range(400), 1)}]).encode()),
+    "objects in a list": lambda file: file.write(json.dumps({"y": [[{at: 1} for at in range(600)]]}).encode()),
+    "blank lines": lambda file: file.write(b"y" + b",x" * 99 + b"\n" * 20_000 + b"1" + b",1" * 99),
     "short rows": lambda file: file.write(
         ",".join(["y", *(f"x{at}" for at in range(3_000))]).encode() + b"\n1,2" * 9_000
     ),
 }
+
+
+def encode_feather(table, compression="zstd"):
+    feather.write_feather(table, file := io.BytesIO(), compression=compression, chunksize=len(table))
+    return file.getvalue()
 
 
 def write_workbook(path, stray_cell):
@@ -54,7 +70,61 @@ def test_file_that_expands_beyond_its_allowance_is_refused(tmp_path, monkeypatch
     monkeypatch.setattr(memory, "BASE_BYTES", 1 << 20)  # so that the test itself needs little memory
     with (path := tmp_path / "table").open("wb") as file:
         WRITERS[kind](file)
-    with pytest.raises(Invalid, match=r"KiB, but reading it would take more than \d+ MiB"):
+    with pytest.raises(Invalid, match=r"expands too far: reading it would take more than \d+ MiB"):
+        load_cells(path, ["y"])
+
+
+@pytest.mark.parametrize("new_writer", [pa.ipc.new_file, pa.ipc.new_stream])
+@pytest.mark.parametrize("column", [ZEROS, pa.DictionaryArray.from_arrays([0], ZEROS)], ids=["rows", "dictionary"])
+def test_compressed_arrow_is_refused_before_it_is_decompressed(tmp_path, monkeypatch, new_writer, column):
+    table, path = pa.table({"y": column}), tmp_path / "table"
+    with new_writer(path, table.schema, options=pa.ipc.IpcWriteOptions(compression="zstd")) as writer:
+        writer.write_table(table)
+    assert len(load_cells(path, ["y"]).lines) == len(table)
+    monkeypatch.setattr(memory, "BASE_BYTES", 1 << 20)
+    for name in ("open_file", "open_stream"):
+        monkeypatch.setattr(pa.ipc, name, lambda _: pytest.fail("the batch was decompressed"))
+    with pytest.raises(Invalid, match="expands too far"):
+        load_cells(path, ["y"])
+
+
+def build_npz(member, compression=zipfile.ZIP_STORED):
+    with zipfile.ZipFile(file := io.BytesIO(), "w", compression) as archive:
+        archive.writestr("y.npy", member)
+    return file.getvalue()
+
+
+def build_npy(header):
+    return b"\x93NUMPY\1\0" + len(header).to_bytes(2, "little") + header.encode()
+
+
+HEADER = "{{'descr': '{}', 'fortran_order': False, 'shape': {}}}"
+DEFLATED = build_npz(build_npy(HEADER.format("<f8", (99,))) + bytes(792), zipfile.ZIP_DEFLATED)
+BAD_ARCHIVES = {
+    "huge shape": (build_npz(build_npy(HEADER.format("<f8", (10**12,)))), "expands too far"),
+    "empty texts": (build_npz(build_npy(HEADER.format("<U0", (10**9,)))), "expands too far"),
+    "objects": (build_npz(build_npy(HEADER.format("|O", (1,)))), "holds Python objects"),
+    "no values": (build_npz(build_npy(HEADER.format("<f8", (9,)))), "cannot read"),
+    "unclosed header": (build_npz(build_npy("{'descr': (")), "cannot read"),
+    "no array": (build_npz(b"text"), "cannot read"),
+    "damaged stream": (DEFLATED[:35] + b"\xff" * 9 + DEFLATED[44:], "cannot read"),
+}
+
+
+@pytest.mark.parametrize("kind", BAD_ARCHIVES)
+def test_bad_npz_is_refused_as_a_table_and_as_arrays(tmp_path, kind):
+    content, message = BAD_ARCHIVES[kind]
+    (path := tmp_path / "rows.npz").write_bytes(content)
+    with pytest.raises(Invalid, match=message):
+        load_cells(path, ["y"])
+    with pytest.raises(Invalid, match=message):
+        read_array_set(path, "training")
+
+
+def test_damaged_feather_file_of_the_first_version_does_not_crash_the_process(tmp_path):
+    metadata = b"\xff\xff\xff\x7f"  # the offset of its first table, far outside the file
+    (path := tmp_path / "table").write_bytes(b"FEA1\0\0\0\0" + metadata + len(metadata).to_bytes(4, "little") + b"FEA1")
+    with pytest.raises(Invalid, match="it is damaged"):
         load_cells(path, ["y"])
 
 

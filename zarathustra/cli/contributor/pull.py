@@ -38,8 +38,7 @@ def pull(
 
     Start with brief.md, which explains the rules and the other files: data/ and sample_submission.csv in a competition
     on predictions, and otherwise the script train.py. A project that was built from a table also has its public rows
-    in train.csv and, if it has an open architecture, in train.parquet. leaderboard.safetensors has the inputs of the
-    rows of a competition's leaderboard.
+    in train.parquet or train.csv. leaderboard.safetensors has the inputs of the rows of a competition's leaderboard.
 
     A continuous project's winners may describe their methods in winners-notes.txt. Pulling it into the same folder
     again updates the champion, the brief and those notes, and keeps your files.

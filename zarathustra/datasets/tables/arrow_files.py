@@ -5,22 +5,27 @@ import re
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 from io import BytesIO
+from itertools import accumulate
 from pathlib import Path
 from typing import Any, Final
 from urllib.parse import unquote
 
 import numpy as np
 import pyarrow as pa
-from pyarrow import feather, parquet
+from pyarrow import parquet
 
+from zarathustra.datasets.tables import feather_process
 from zarathustra.datasets.tables.arrow_types import build_column, convert_to_text, flatten_columns
 from zarathustra.datasets.tables.cells import POINT
 from zarathustra.datasets.tables.decoded_sizes import (
     SHORTEN,
     count_decoded_bytes,
     count_file_bytes,
+    count_name_bytes,
     require_small_batches,
 )
+from zarathustra.datasets.tables.ipc_sizes import iter_batch_sizes
+from zarathustra.datasets.tables.reader_scripts import run_reader
 from zarathustra.datasets.tables.table import (
     MAX_CELLS,
     RawTable,
@@ -30,7 +35,8 @@ from zarathustra.datasets.tables.table import (
     refuse,
     sample_row_mask,
 )
-from zarathustra.files.memory import require_allowance
+from zarathustra.files.memory import CELL_BYTES, ROW_BYTES, require_allowance
+from zarathustra.files.npz import read_npz
 
 PARQUET_ENDINGS: Final = frozenset({".parquet", ".parq", ".pq"})
 BATCH_ROWS: Final = 1 << 14
@@ -46,7 +52,12 @@ def list_parquet_parts(folder: Path) -> list[Path]:
     return sorted(path for path in found if not any(part[0] in "._" for part in path.relative_to(folder).parts))
 
 
-def read_parquet(source: Path | bytes, request: Request) -> RawTable:
+def count_parquet_bytes(path: Path) -> int:
+    """Return the size of a Parquet file, or of those in a folder."""
+    return sum(count_file_bytes(part) for part, _ in _list_partitioned_files(path))
+
+
+def read_parquet(source: Path | bytes, request: Request, file_bytes: int) -> RawTable:
     """Read a Parquet file or a folder of them.
 
     A large table is sampled batch by batch, so it need not fit in memory.
@@ -56,11 +67,10 @@ def read_parquet(source: Path | bytes, request: Request) -> RawTable:
     total = sum(footer.row_group(group).num_rows for footer in footers for group in range(footer.num_row_groups))
     if not total:
         raise refuse("the table has no rows")
-    file_bytes = sum(count_file_bytes(part) for part, _ in parts)
-    require_allowance(total, file_bytes, FEWER_ROWS)  # the sample's mask has a byte for each row
+    require_allowance(total * 2 * CELL_BYTES, file_bytes, FEWER_ROWS)  # sampling shuffles and copies the rows' numbers
     batches: list[RawTable] = []
     rows = kept_bytes = 0
-    for table in _read_batches(parts):
+    for table in _read_batches(parts, file_bytes):
         raw = read_arrow(table, request)
         if not batches:
             mask = sample_row_mask(total, int(MAX_CELLS / _count_cells(raw.cells)) if request.is_training else total)
@@ -68,7 +78,7 @@ def read_parquet(source: Path | bytes, request: Request) -> RawTable:
             raise refuse("the Parquet files in the folder have different columns: name one file")
         batches.append(replace(raw, lines=raw.lines + rows).keep(mask[rows : rows + len(table)], {}))
         rows += len(table)
-        kept_bytes += batches[-1].cells.nbytes
+        kept_bytes += _count_kept_bytes(batches[-1], request)
         require_allowance(kept_bytes, file_bytes, FEWER_ROWS)
     cells = pa.concat_tables([batch.cells for batch in batches], promote_options="permissive")
     notes = {"parts": f"{len(parts)} Parquet files joined"} if len(parts) > 1 else {}
@@ -77,9 +87,15 @@ def read_parquet(source: Path | bytes, request: Request) -> RawTable:
     return replace(batches[0], cells=cells, lines=lines, notes={**batches[0].notes, **notes})
 
 
+def _count_kept_bytes(batch: RawTable, request: Request) -> int:
+    """Return the memory of a batch. Rows for prediction are not sampled, and each cell becomes a float64."""
+    parsed_bytes = 0 if request.is_training else len(batch.lines) * batch.cells.num_columns * CELL_BYTES
+    return int(max(batch.cells.nbytes, parsed_bytes) + 2 * batch.lines.nbytes)
+
+
 def iter_parquet(path: Path) -> Iterator[pa.Table]:
     """Yield the rows of a Parquet file or a folder of them in batches."""
-    return _read_batches(_list_partitioned_files(path))
+    return _read_batches(_list_partitioned_files(path), count_parquet_bytes(path))
 
 
 def _list_partitioned_files(source: Path | bytes) -> list[tuple[Path | bytes, dict[str, str]]]:
@@ -98,9 +114,9 @@ def _open_parquet(part: Path | bytes) -> parquet.ParquetFile:
     return parquet.ParquetFile(source, coerce_int96_timestamp_unit="ms", pre_buffer=False)  # "ns" ends in the year 2262
 
 
-def _read_batches(parts: Sequence[tuple[Path | bytes, Mapping[str, str]]]) -> Iterator[pa.Table]:
+def _read_batches(parts: Sequence[tuple[Path | bytes, Mapping[str, str]]], file_bytes: int) -> Iterator[pa.Table]:
     for part, partition in parts:
-        require_small_batches(part, BATCH_ROWS)
+        require_small_batches(part, BATCH_ROWS, file_bytes)
         file = _open_parquet(part)
         for group in range(file.num_row_groups):
             for batch in file.iter_batches(BATCH_ROWS, row_groups=[group], use_threads=False):
@@ -117,40 +133,38 @@ def _count_cells(table: pa.Table) -> float:
     return float(max(table.num_columns, table.nbytes / 8 / max(1, len(table))))
 
 
-def read_feather(content: bytes, request: Request) -> RawTable:
+def read_feather(content: bytes, request: Request, file_bytes: int) -> RawTable:
     """Read a Feather file or an Arrow IPC stream."""
-    is_first_version = content.startswith(b"FEA1")  # which has no compression
-    table = feather.read_table(pa.BufferReader(content)) if is_first_version else _read_ipc(content)
+    table = _read_ipc(_convert_first_version(content) if content.startswith(b"FEA1") else content, file_bytes)
     table.validate(full=True)  # Arrow trusts the offsets in a file, and would crash on damaged ones
     chunks = (chunk for column in table.columns for chunk in column.chunks)
-    require_allowance(sum(map(count_decoded_bytes, chunks)), len(content), SHORTEN)
+    name_bytes = sum(count_name_bytes(field) for field in table.schema)
+    require_allowance(name_bytes + len(table) * ROW_BYTES + sum(map(count_decoded_bytes, chunks)), file_bytes, SHORTEN)
     return read_arrow(table, request)
 
 
-def _read_ipc(content: bytes) -> pa.Table:
-    if content.startswith(b"\xff"):
-        reader = batches = pa.ipc.open_stream(content)
-    else:
-        reader = pa.ipc.open_file(content)
-        batches = map(reader.get_batch, range(reader.num_record_batches))
-    kept, kept_bytes = [], 0
-    for batch in batches:
-        kept.append(batch)
-        kept_bytes += batch.get_total_buffer_size()
-        require_allowance(kept_bytes, len(content))
-    return pa.Table.from_batches(kept, reader.schema)
+def _convert_first_version(content: bytes) -> bytes:
+    if (reader := run_reader(feather_process, content)).returncode:
+        raise refuse("cannot read the Feather file: it is damaged", cause=reader.stderr.decode(errors="replace")[-100:])
+    return reader.stdout
 
 
-def read_npz(content: bytes, request: Request) -> RawTable:
+def _read_ipc(content: bytes, file_bytes: int) -> pa.Table:
+    for needed_bytes in accumulate(iter_batch_sizes(content)):
+        require_allowance(needed_bytes, file_bytes)
+    return (pa.ipc.open_stream if content.startswith(b"\xff") else pa.ipc.open_file)(content).read_all()
+
+
+def read_npz_table(content: bytes, request: Request, file_bytes: int) -> RawTable:
     """Read a NumPy `.npz` archive as a table. Each array is a column, with the rows along its first axis."""
-    with np.load(BytesIO(content), allow_pickle=False) as archive:
-        require_allowance(sum(member.file_size for member in archive.zip.infolist()), len(content))
-        names = [archive.files[position] for position in request.select(clean_names(archive.files))]
-        try:
-            arrays = {name: archive[name] for name in names}
-        except ValueError as error:
-            why = "an array is damaged or holds Python objects: save texts with .astype(str)"
-            raise refuse(why, cause=str(error)[:100]) from error
+
+    def select(names: list[str]) -> list[str]:
+        return [names[position] for position in request.select(clean_names(names))]
+
+    arrays = read_npz(BytesIO(content), file_bytes, select=select)
+    rows = max((len(values) for values in arrays.values() if values.ndim), default=0)
+    texts = sum(values.size for values in arrays.values() if values.dtype.kind in "SU")
+    require_allowance(rows * ROW_BYTES + texts * CELL_BYTES, file_bytes)
     return replace(read_mapping(arrays, replace(request, dropped=())), is_typed=True)
 
 

@@ -19,7 +19,7 @@ import pyarrow.compute as pc
 from numpy.typing import NDArray
 from pyarrow import csv as arrow_csv
 
-from zarathustra.core.decoding import convert_to_utf8
+from zarathustra.core.decoding import convert_to_utf8, count_line_breaks
 from zarathustra.datasets.tables.cells import MOST, POINT
 from zarathustra.datasets.tables.formulas import is_safe_in_spreadsheets, looks_escaped, unescape_table
 from zarathustra.datasets.tables.layout import (
@@ -32,12 +32,15 @@ from zarathustra.datasets.tables.layout import (
     select_data,
 )
 from zarathustra.datasets.tables.table import SPLIT_COLUMN, RawTable, Request, clean_text, refuse
-from zarathustra.files.memory import CELL_BYTES, require_allowance
+from zarathustra.files.memory import CELL_BYTES, COLUMN_BYTES, ROW_BYTES, UNPACK, require_allowance
 
 DELIMITERS: Final = (",", ";", "\t", "|", " ")
 BLOCK_BYTES: Final = 1 << 20
 BATCH_ROWS: Final = 1 << 14
 MAX_CELL_BYTES: Final = 1 << 30
+TEXT_COPIES: Final = 8  # `csv` holds a cell with four bytes for each character, in a buffer that doubles
+HEAD_EXPANSION: Final = 24  # the first rows become Python's strings, once for each delimiter
+_FILLED_LINE: Final = re.compile(rb"[^\r\n]+")
 _LINE_END: Final = re.compile(rb"\r\n|\r|\n")
 _QUOTED_CELL: Final = re.compile(rb'(?<![^\t\r\n])"[^\t\r\n]*')  # in a tab-separated file
 SHORT_ROWS: Final = "Its rows are much shorter than its header: remove the names of columns that have no values"
@@ -53,10 +56,13 @@ class Sheet:
     notes: Mapping[str, str]
 
 
-def split_csv(content: bytes, request: Request, file_name: str) -> RawTable:
+def split_csv(content: bytes, request: Request, file_name: str, file_bytes: int) -> RawTable:
     """Return the requested columns as strings. Raises NotUnicodeError, or Invalid(BAD_DATA) with the line."""
+    require_allowance(len(content) * TEXT_COPIES, file_bytes)
     content = convert_to_utf8(content)
+    require_allowance(_measure_head(content), file_bytes)
     sheet = _find_sheet(content, request)
+    _require_room(content, sheet, file_bytes)
     if sheet.delimiter == "\t" and _has_literal_quotes(content, len(sheet.names)):
         content = _QUOTED_CELL.sub(lambda cell: b'"%b"' % cell[0].replace(b'"', b'""'), content)
         sheet = replace(_find_sheet(content, request), notes={"quotes": "read as part of the text"})
@@ -70,6 +76,21 @@ def split_csv(content: bytes, request: Request, file_name: str) -> RawTable:
     # A file with commas between its cells rarely has them in its numbers too.
     raw = replace(raw, notes={**sheet.notes, **raw.notes}, decimal=POINT if sheet.delimiter == "," else None)
     return select_data(raw, request)
+
+
+def _measure_head(content: bytes) -> int:
+    """Return the memory of the first rows, in which the header is searched, and of the first line's columns."""
+    ends = [line.end() for line in islice(_FILLED_LINE.finditer(content), HEAD_ROWS)] or [0]
+    width = max(content.count(delimiter.encode(), 0, ends[0]) for delimiter in DELIMITERS if delimiter != " ")
+    return max(ends[-1] * HEAD_EXPANSION, width * COLUMN_BYTES)
+
+
+def _require_room(content: bytes, sheet: Sheet, file_bytes: int) -> None:
+    """Raise Invalid(OVERSIZE) if the cells exceed the cap on memory. Each line can become a whole row."""
+    width, lines = len(sheet.names), count_line_breaks(content)
+    needed_bytes = 2 * len(content) + width * COLUMN_BYTES + lines * (ROW_BYTES + width * CELL_BYTES)
+    has_short_rows = lines * width > len(content)
+    require_allowance(needed_bytes, file_bytes, SHORT_ROWS if has_short_rows else UNPACK)
 
 
 def _is_escaped_split_table(cells: pa.Table, file_name: str) -> bool:
@@ -209,7 +230,6 @@ def _split_with_python(content: bytes, sheet: Sheet, request: Request) -> RawTab
     lines, short, chunks = list[int](), list[int](), []
     while batch := list(islice(rows, BATCH_ROWS)):
         lines += [line for line, _ in batch]
-        require_allowance(len(lines) * width * CELL_BYTES, len(content), SHORT_ROWS)
         short += [line for line, cells in batch if len(cells) < width]
         columns = zip(*(_fit_row_to_header(row, width) for row in batch), strict=True)
         chunks.append([pa.array([cell or None for cell in column], pa.string()) for column in columns])

@@ -13,7 +13,7 @@ import pyarrow.compute as pc
 from numpy.typing import NDArray
 from pyarrow import parquet, types
 
-from zarathustra.files.memory import CELL_BYTES, compute_allowance, require_allowance
+from zarathustra.files.memory import CELL_BYTES, COLUMN_BYTES, compute_allowance, require_allowance
 
 SHORTEN: Final = "If that is right, shorten its longest values, or save it as CSV"
 TEXT: Final = "BYTE_ARRAY"
@@ -26,7 +26,10 @@ def count_decoded_bytes(array: pa.Array) -> int:
     if isinstance(kind, pa.BaseExtensionType):
         return count_decoded_bytes(array.storage)
     if types.is_dictionary(kind):
-        return int(_measure_values(array.dictionary)[array.indices.drop_null().to_numpy()].sum())
+        indices, counts = pc.value_counts(array.indices.drop_null()).flatten()
+        return int(_measure_values(array.dictionary)[indices.to_numpy()] @ counts.to_numpy())
+    if types.is_list_view(kind) or types.is_large_list_view(kind):  # its lists can overlap
+        return int(_measure_values(array.values).max(initial=1) * (pc.sum(array.sizes).as_py() or 0))
     if types.is_run_end_encoded(kind):
         return int(_measure_values(array.values) @ np.diff(array.run_ends.to_numpy(), prepend=0))
     if types.is_struct(kind):
@@ -34,6 +37,14 @@ def count_decoded_bytes(array: pa.Array) -> int:
     if hasattr(array, "values"):  # a list or a map
         return count_decoded_bytes(array.values)
     return int(_measure_values(array).sum()) if _is_view(kind) else int(array.nbytes)
+
+
+def count_name_bytes(field: pa.Field, prefix_length: int = 0) -> int:
+    """Return the size of a field's columns without their values. Each field of a struct repeats the struct's name."""
+    length = prefix_length + len(field.name)
+    if not types.is_struct(field.type):
+        return length + COLUMN_BYTES
+    return sum(count_name_bytes(child, length + 1) for child in field.type)
 
 
 def _is_view(kind: pa.DataType) -> bool:
@@ -55,10 +66,10 @@ def count_file_bytes(file: Path | bytes) -> int:
     return len(file) if isinstance(file, bytes) else file.stat().st_size
 
 
-def require_small_batches(part: Path | bytes, batch_rows: int) -> None:
+def require_small_batches(part: Path | bytes, batch_rows: int, file_bytes: int) -> None:
     """Raise Invalid(OVERSIZE) if `batch_rows` adjacent rows of a Parquet file take more memory than its size allows."""
     source = pa.BufferReader(part) if isinstance(part, bytes) else part
-    footer, file_bytes = parquet.read_metadata(source), count_file_bytes(part)
+    footer = parquet.read_metadata(source)
     columns = range(footer.num_columns)
     texts = [column for column in columns if footer.schema.column(column).physical_type == TEXT]
     file = parquet.ParquetFile(source, metadata=footer, pre_buffer=False, read_dictionary=texts)

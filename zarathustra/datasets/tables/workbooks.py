@@ -1,11 +1,8 @@
 """Reads Excel and OpenDocument workbooks with python-calamine."""
 
 import csv
-import os
 import pickle
 import re
-import subprocess
-import sys
 from collections.abc import Sequence
 from io import StringIO
 from typing import Any, Final
@@ -23,6 +20,7 @@ from zarathustra.datasets.tables.layout import (
     parse_header,
     select_data,
 )
+from zarathustra.datasets.tables.reader_scripts import run_reader
 from zarathustra.datasets.tables.table import RawTable, Request, clean_text, import_optional, refuse
 from zarathustra.files.memory import build_expansion_error, compute_allowance
 
@@ -36,9 +34,9 @@ STRAY_CELL: Final = (
 )
 
 
-def read_workbook(content: bytes, request: Request) -> RawTable:
+def read_workbook(content: bytes, request: Request, file_bytes: int) -> RawTable:
     """Read the first visible sheet that has the needed columns. Raises Invalid(BAD_DATA)."""
-    sheets = _read_sheets(content)
+    sheets = _read_sheets(content, file_bytes)
     if not sheets:
         raise refuse("the workbook has no visible sheet with data")
     heads = {name: _format_head(rows) for name, rows in sheets.items()}
@@ -61,26 +59,20 @@ def read_workbook(content: bytes, request: Request) -> RawTable:
 
 def convert_first_sheet(content: bytes) -> tuple[str, list[str]]:
     """Return the first visible sheet as CSV, with each row on the line of its number, and the other sheets' names."""
-    sheets, text = _read_sheets(content), StringIO()
+    sheets, text = _read_sheets(content, len(content)), StringIO()
     rows = dict(next(iter(sheets.values()), ()))
     for line in range(1, max(rows, default=0) + 1):
         csv.writer(text).writerow(" ".join(format_value(value).split()) for value in rows.get(line, ()))
     return text.getvalue(), list(sheets)[1:]
 
 
-def _read_sheets(content: bytes) -> dict[str, Rows]:
+def _read_sheets(content: bytes, file_bytes: int) -> dict[str, Rows]:
     """Return the rows that are not empty, for each visible sheet that has some."""
     import_optional("python_calamine", "Excel and OpenDocument workbooks")
-    allowance = WORKBOOK_FACTOR * compute_allowance(len(content))
-    reader = subprocess.run(  # noqa: S603  (our own script, whose pickle is trusted too)
-        [sys.executable, "-P", workbook_process.__file__, str(allowance)],
-        input=content,
-        capture_output=True,
-        env={**os.environ, "PYTHONPATH": os.pathsep.join(sys.path)},
-        check=False,
-    )
+    allowance = WORKBOOK_FACTOR * compute_allowance(file_bytes)
+    reader = run_reader(workbook_process, content, str(allowance))  # our own script, so its pickle is trusted
     if reader.returncode and OUT_OF_MEMORY.search(reader.stderr):
-        raise build_expansion_error(allowance, len(content), STRAY_CELL)
+        raise build_expansion_error(allowance, STRAY_CELL)
     sheets = reader.stderr.decode(errors="replace") if reader.returncode else pickle.loads(reader.stdout)  # noqa: S301
     if isinstance(sheets, str):
         why = "the file is not a readable Excel or OpenDocument workbook: remove its password, or save it as CSV"

@@ -16,7 +16,7 @@ MAX_COLUMNS: Final = 50
 def read_parquet_head(content: bytes, count: int) -> tuple[list[str], list[list[object]]]:
     """Return the column names and the first rows of a Parquet file; nothing if it is malformed or too large."""
     with suppress(pa.ArrowException, OSError, StopIteration, ValueError, OverflowError, Invalid):
-        require_small_batches(content, count)
+        require_small_batches(content, count, len(content))
         file = parquet.ParquetFile(BytesIO(content), pre_buffer=False)  # an I/O thread can abort the exit
         names = file.schema_arrow.names[:MAX_COLUMNS]
         batch = next(file.iter_batches(count, columns=names, use_threads=False))

@@ -11,9 +11,9 @@ from typing import IO, Final
 from zarathustra.core.decoding import NotUnicodeError
 from zarathustra.core.errors import Invalid
 from zarathustra.datasets.batches import BATCH_BYTES, NeedsWholeTable, ReadBatch, iter_batches
-from zarathustra.datasets.containers import DAMAGE
 from zarathustra.datasets.sources import is_parquet, parse_fitted_rows
 from zarathustra.datasets.tables.table import Request, explain_encoding_error
+from zarathustra.files.reading import translate_read_errors
 from zarathustra.formats.preprocessing import Tabular, list_targets
 from zarathustra.kinds.table.category_counts import CategoryCounts, count_categories
 from zarathustra.kinds.table.ranges import check_notation, count_far, describe_far
@@ -45,11 +45,12 @@ def write_predictions(
     """
     if isinstance(table := predictor.preprocessing, Tabular):
         try:
-            batches = _predict_batches(predictor, table, iter_batches(path, batch_bytes), keep)
-            counts, far = _write_batches(batches, output)
-        except NotUnicodeError as error:
-            raise explain_encoding_error(error, path, is_table=True) from error
-        except (NeedsWholeTable, Invalid, UnicodeError, *DAMAGE):
+            with translate_read_errors("the table"):  # also NeedsWholeTable
+                batches = _predict_batches(predictor, table, iter_batches(path, batch_bytes), keep)
+                counts, far = _write_batches(batches, output)
+        except Invalid as error:
+            if isinstance(cause := error.__cause__, NotUnicodeError):
+                raise explain_encoding_error(cause, path, is_table=True) from cause
             output.seek(0)
             output.truncate()
         else:

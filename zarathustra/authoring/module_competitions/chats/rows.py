@@ -9,7 +9,6 @@ from pathlib import Path
 from typing import Any, Final
 
 import numpy as np
-import pyarrow as pa
 from numpy.typing import NDArray
 
 from zarathustra.core.decoding import decode_unicode
@@ -17,7 +16,7 @@ from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.datasets.tables.arrow_files import iter_parquet
 from zarathustra.datasets.tables.json_file import parse_documents
-from zarathustra.files.reading import read_file
+from zarathustra.files.reading import read_file, translate_read_errors
 from zarathustra.scoring.language.text import Row, TextCodec
 from zarathustra.telemetry.status_line import show_detail
 
@@ -87,17 +86,16 @@ def _iter_rows(source: Any, name: str) -> Iterator[tuple[str, object]]:
 
 def _iter_file(path: Path) -> Iterator[tuple[str, object]]:
     try:
-        if path.suffix.lower() == ".parquet":
-            rows: Iterable[object] = (row for table in iter_parquet(path) for row in table.to_pylist())
-        else:
-            documents = dict(parse_documents(decode_unicode(read_file(path, max_bytes=MAX_FILE_BYTES))))
-            if len(documents) != 1 or not isinstance(whole := documents.get(1), list):
-                yield from ((f"line {number} of {path.name}", row) for number, row in documents.items())
-                return
-            rows = whole
-        yield from ((f"row {number} of {path.name}", row) for number, row in enumerate(rows, start=1))
-    except (OSError, pa.ArrowException) as error:
-        raise refuse(f"cannot read {path}: {error}") from error
+        with translate_read_errors("the file"):
+            if path.suffix.lower() == ".parquet":
+                rows: Iterable[object] = (row for table in iter_parquet(path) for row in table.to_pylist())
+            else:
+                documents = dict(parse_documents(decode_unicode(read_file(path, max_bytes=MAX_FILE_BYTES))))
+                if len(documents) != 1 or not isinstance(whole := documents.get(1), list):
+                    yield from ((f"line {number} of {path.name}", row) for number, row in documents.items())
+                    return
+                rows = whole
+            yield from ((f"row {number} of {path.name}", row) for number, row in enumerate(rows, start=1))
     except Invalid as error:
         raise Invalid(error.reason, f"{path.name}: {error.message}", **error.details) from error
 

@@ -15,6 +15,7 @@ from numpy.typing import NDArray
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.exact.rows import EPSILON
+from zarathustra.files.model_copies import find_common_path
 from zarathustra.files.model_parts import LOSS
 from zarathustra.formats.architecture import Architecture, Node
 from zarathustra.formats.parameters import MAX_MAGNITUDE
@@ -86,6 +87,7 @@ def _reject_unused_tensors(checkpoint: "Checkpoint", architecture: Architecture,
     leftovers = checkpoint.arrays.keys() - used - {name for found in frozen if found for name in found[1]}
     if any(name.endswith(COMPUTED) for name in architecture.frozen):  # the base has tensors of unknown origin
         leftovers = {name for name in leftovers if "lora_" in name}
+    wrapper = find_common_path(checkpoint.arrays)
     roots = {name.partition(".")[0] for name in used}
     is_wrapped = len(roots) == 1 and not any(node.id.lstrip("_").startswith(min(roots)) for node in architecture.nodes)
 
@@ -94,7 +96,7 @@ def _reject_unused_tensors(checkpoint: "Checkpoint", architecture: Architecture,
 
         That is so if the tensor is known to be unused, or belongs to a module that only wraps the model.
         """
-        if LOSS.search(name):
+        if LOSS.search(name.removeprefix(wrapper)):
             return True
         if name.endswith(".weight") and checkpoint.arrays[name].ndim > 1:
             return False

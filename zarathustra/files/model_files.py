@@ -7,6 +7,7 @@ from collections.abc import Mapping
 from contextlib import suppress
 from dataclasses import dataclass
 from io import BytesIO
+from math import prod
 from pathlib import Path
 from shlex import quote
 from typing import Any, Final, Self
@@ -16,10 +17,11 @@ from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.files.arrays import MAX_UNMAPPED_BYTES, decode_arrays, is_safetensors
 from zarathustra.files.model_copies import AVERAGE
+from zarathustra.files.model_parts import is_tensor
 from zarathustra.files.npz import read_npz
 from zarathustra.files.reading import describe_content, read_file, translate_read_errors
 from zarathustra.files.saved_folders import find_weights_file
-from zarathustra.files.torch_files import ADVICE, PICKLE, Embedded, read_torch_archive
+from zarathustra.files.torch_files import ADVICE, PICKLE, Embedded, StoredTensor, read_torch_archive
 from zarathustra.formats.limits import MAX_PARAMETERS_BYTES
 
 ZIP: Final = b"PK\x03\x04"
@@ -91,7 +93,13 @@ class SavedModel:
             if not all(name.endswith(".npy") for name in archive.namelist()):
                 raise Invalid(Reason.BAD_HEADER, "found a zip archive: unpack it, and name the model in it")
         with self.path.open("rb") if self.path else BytesIO(self.content) as file:
-            return read_npz(file, file_bytes, reason=Reason.BAD_HEADER)
+            arrays = read_npz(file, file_bytes, reason=Reason.BAD_HEADER)
+        # The cap on memory also applies to their conversion, in which a byte becomes a float.
+        return {
+            name: StoredTensor(array.shape, array.dtype.name, name, file_bytes, array.view)
+            for name, array in arrays.items()
+            if is_tensor(array)
+        }
 
     def _read_shards(self, index: Path) -> Mapping[Any, Any]:
         try:
@@ -99,14 +107,14 @@ class SavedModel:
         except (ValueError, KeyError, TypeError, AttributeError, RecursionError) as error:
             raise Invalid(Reason.BAD_HEADER, "the index of the sharded model has no weight_map") from error
         tensors: dict[Any, Any] = {}
-        loaded_bytes = 0
+        total_bytes = 0  # at 16 bits for each weight
         for name in names:
             shard = self.open(index.parent / name)
             if shard._is_index:
                 raise Invalid(Reason.BAD_HEADER, "the index of the sharded model lists another index", name=name)
             found = shard.read_tensors()
-            loaded_bytes += sum(getattr(tensor, "nbytes", 0) for tensor in found.values())
-            if loaded_bytes > MAX_UNMAPPED_BYTES:
+            total_bytes += sum(2 * prod(tensor.shape) for tensor in found.values() if is_tensor(tensor))
+            if total_bytes > MAX_PARAMETERS_BYTES:
                 raise Invalid(Reason.OVERSIZE, "the model's shards are too large in total", limit=MAX_PARAMETERS_BYTES)
             tensors |= found
         return tensors
@@ -127,8 +135,10 @@ def read_other_files(folder: Path) -> dict[str, Embedded]:
         return {}
     others = {}
     for path in sorted(folder.iterdir()):
-        if path.suffix in WEIGHTS_SUFFIXES and (EXTRA_STATE.fullmatch(path.stem) or AVERAGE.search(path.stem)):
-            others[path.stem] = Embedded(SavedModel.open(path).read_tensors())
+        if EXTRA_STATE.fullmatch(path.stem) or AVERAGE.search(path.stem):
+            head = read_head(file := find_weights_file(path))
+            if file.suffix in WEIGHTS_SUFFIXES and (head.startswith(ZIP) or is_safetensors(head)):
+                others[path.stem] = Embedded(SavedModel.open(file).read_tensors())
     return others
 
 

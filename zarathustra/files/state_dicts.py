@@ -78,7 +78,8 @@ def _find_models(
         if all(names):
             parameters = [name for name, weight in zip(names, weights, strict=True) if weight.role == PARAMETER]
             models.append(SavedState(prefix.removesuffix("."), tensors, parameters))
-    return models
+    # The project's model may contain a frozen twin of its own layers, such as a target network.
+    return [model for model in models if not any(model.tensors.keys() < other.tensors.keys() for other in models)]
 
 
 def match_names(
@@ -125,7 +126,7 @@ def _require_harmless(name: str, prefix: str) -> None:
 def _list_prefixes(names: Collection[str], weights: tuple[StateTensor, ...]) -> list[str]:
     """Return the prefixes under which the first weight may be found."""
     prefixes = {name.removesuffix(end) for end in weights[0].names for name in names if name.endswith(f".{end}")}
-    return ["", *sorted(prefixes)]
+    return ["", *sorted(prefixes, key=lambda prefix: (prefix.count("."), prefix))]
 
 
 def find_prefix(names: Collection[str], weights: tuple[StateTensor, ...]) -> str:
@@ -145,9 +146,9 @@ def find_prefix(names: Collection[str], weights: tuple[StateTensor, ...]) -> str
             raise Invalid(Reason.BAD_SHAPE, f"{why}. {MERGED}")
         raise OtherClassError(why)
     complete = [prefix for prefix in complete if not LOSS.search(prefix)] or complete  # a loss has a `weight` too
-    if complete[0] and len(complete) > 1:
+    if complete[0] and not all(prefix.startswith(complete[0]) for prefix in complete):
         places = ", ".join(repr(prefix.rstrip(".")) for prefix in complete)
-        raise Invalid(Reason.BAD_SHAPE, f"found several models, {places}: save the one that you mean")
+        raise Invalid(Reason.BAD_SHAPE, f"found several models, {places}: pass only the one that you mean")
     return complete[0]
 
 

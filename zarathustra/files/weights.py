@@ -300,7 +300,6 @@ def _find_state_dicts(entries: Entries) -> list[SavedState]:
     for name, entry in entries.items():
         if isinstance(entry.key, str) and entry.tensor.shape and not name.endswith(COUNTER):
             places[entry.place][name] = entry.tensor
-    places = {place: tensors for place, tensors in places.items() if not LOSS.search(place)} or places
     # A checkpoint may also hold RNG state, a loss history or class weights. None of those has layer names.
     layered = {}
     for place, tensors in places.items():
@@ -308,6 +307,7 @@ def _find_state_dicts(entries: Entries) -> list[SavedState]:
             # Integers beside layers are indices or a generator's state.
             layered[place] = {name: one for name, one in tensors.items() if name in layers or not _is_integer(one)}
     models = [SavedState(place, _drop_averages(place, tensors)) for place, tensors in (layered or places).items()]
+    models = [model for model in models if not LOSS.search(model.place)] or models
     # An average that is no whole model takes the rest, such as BatchNorm's statistics, from the one that it follows.
     return [model for model in models if not any(_is_partial_average(model, other) for other in models)]
 

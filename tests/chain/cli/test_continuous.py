@@ -7,6 +7,8 @@ import shlex
 from dataclasses import replace
 
 import pytest
+import torch
+from safetensors.torch import load
 
 from tests.kit.chain.market import ACCOUNTS, CONTRIBUTOR, IMPROVED, OWNER, Verdict
 from tests.kit.chain.winner_keys import certify_and_publish
@@ -126,6 +128,18 @@ async def test_successor_starts_from_a_very_good_champion_and_publish_refuses_it
     assert token not in output
     source.write_text(MODEL)
     assert re.search(r"read model.py .* and evaluator.py .*project 3", await run("owner", "project publish next --yes"))
+
+
+async def test_contributor_chooses_the_average_of_a_checkpoint(run, tmp_path):
+    checkpoint = {"model": {"weight": torch.tensor([[0.5]])}, "ema": {"shadow_params": [torch.tensor([[0.75]])]}}
+    torch.save(checkpoint, tmp_path / "last.pt")
+
+    assert "--part" in await run("ada", "submission submit 2 last.pt", status=1)
+    await run("ada", "submission dry-run 2 last.pt --part ema --save entry.safetensors")
+
+    converted = await asyncio.to_thread(open_api(tmp_path, "ada").project(2).convert, tmp_path / "last.pt", part="ema")
+    assert converted == (tmp_path / "entry.safetensors").read_bytes()
+    assert load(converted)["weight"].item() == 0.75
 
 
 @pytest.mark.usefixtures("run")

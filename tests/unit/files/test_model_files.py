@@ -150,6 +150,12 @@ def test_damaged_file_ends_in_a_refusal_or_is_read(kind: str, path: Path) -> Non
             assert load(encode_model(path))
 
 
+def test_small_npz_whose_bytes_would_become_too_many_floats_is_refused(path: Path) -> None:
+    np.savez_compressed(path, weight=np.zeros(30_000_000, np.int8))
+
+    assert refuse(path).reason is Reason.OVERSIZE
+
+
 def test_npz_of_python_objects_is_refused_with_a_remedy(path: Path) -> None:
     np.savez(path, params=np.array({"a.weight": np.ones(3)}))
 

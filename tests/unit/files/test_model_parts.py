@@ -1,6 +1,7 @@
 """Tests that a training library's checkpoint gives the weights that the user meant, or asks which they are."""
 
 import argparse
+import pickle
 import re
 from collections import OrderedDict, UserDict, deque
 from collections.abc import Callable
@@ -208,6 +209,7 @@ ONE_MODEL = {
     "optimizer": {"model": STATE, "optimizer": train_adam().state_dict()},
     "pickled optimizer": {"model": STATE, "optimizer": train_adam()},
     "only the moments": {"model": STATE, "moments": train_adam().state_dict()["state"]},
+    "named after its loss": {"min_loss_state": STATE, "history": {"accuracy": torch.ones(5)}},
     "statistics": {"model": STATE, "mean": torch.ones(8), "std": torch.ones(8), "avg_accuracy": torch.ones(3)},
     "pickled teacher": {"model": STATE, "args": argparse.Namespace(teacher=nn.Sequential(nn.Linear(5, 5)))},
     "settings": {"model": STATE, "config": Settings(a=Settings(b=1)), "recent": deque([1.0], 3), "seen": {1, 2}},
@@ -238,6 +240,15 @@ def test_further_layer_is_refused_until_the_model_is_named(name: str) -> None:
     assert_holds(encode_for_project(checkpoint, "state_dict.net"), RAW)
 
 
+def test_frozen_twin_inside_the_projects_model_is_no_second_model() -> None:
+    module = nn.Sequential(nn.Linear(2, 2))
+    module.add_module("prior", nn.Sequential(nn.Linear(2, 2)).requires_grad_(False))
+    architecture, weights, base = convert_module(module, torch.ones(2, 2))
+
+    for checkpoint in (module.state_dict(), {"state_dict": module.state_dict()}):
+        assert encode_weights(checkpoint, parse_architecture(architecture), base) == weights
+
+
 def test_average_in_a_safetensors_file_is_found(encode: Encode, path: Path) -> None:
     save_file(rename(STATE, "net.{}") | rename(NAMED, "net_ema.{}", ""), path)
 
@@ -249,6 +260,7 @@ def test_average_in_a_safetensors_file_is_found(encode: Encode, path: Path) -> N
 def test_average_beside_the_weights_of_a_saved_folder_is_found(tmp_path: Path) -> None:
     save_file(STATE, tmp_path / "model.safetensors")
     torch.save({"last_epoch": 3}, tmp_path / "custom_checkpoint_0.pkl")
+    (tmp_path / "avg_losses.pkl").write_bytes(pickle.dumps([0.5]))
     assert_holds(encode_for_project(tmp_path), RAW)
 
     torch.save({"shadow_params": LISTED}, tmp_path / "custom_checkpoint_1.pkl")

@@ -62,6 +62,15 @@ def test_weights_may_be_any_checkpoint_that_submit_reads(tied, tmp_path):
         torch.testing.assert_close(build_module(tied, tmp_path / name)[0].state_dict(), state)
 
 
+def test_owner_chooses_the_average_of_a_checkpoint(tied, tmp_path):
+    raw, average = build_module(tied, None)[0], build_module(tied, None)[0]
+    torch.save({"model": raw.state_dict(), "ema": list(average.parameters())}, tmp_path / "last.pt")
+
+    with pytest.raises(Invalid, match="several models"):
+        build_module(tied, tmp_path / "last.pt")
+    torch.testing.assert_close(build_module(tied, tmp_path / "last.pt", "ema")[0].state_dict(), average.state_dict())
+
+
 def test_tensors_that_a_checkpoint_lacks_are_named(tied, tmp_path):
     state = build_module(tied, None)[0].state_dict()
     for missing in ("0.bias", "1.bias"):

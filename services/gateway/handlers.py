@@ -187,6 +187,7 @@ class UploadHandlers:
             has_queue = caller.project.head < caller.project.submission_count
             if self._store is not None and rules.sealed_market and has_queue:
                 await self._store.validate_queued(length)
+        self.receiver.validate_room(length)
         await self._writer.validate_room(length)
         return web.json_response({"max_bytes": rules.max_bytes})
 

@@ -46,6 +46,7 @@ class FileUploads:
         client = self._admit(request)
         length = validate_length(parse_length(request), MAX_OWNER_BYTES, name="a project's files")
         self._quotas.address_bytes.validate(client, length)
+        self._receiver.validate_room(min(length, MAX_ARTEFACT_BYTES))  # the files arrive one after another
         await self._validate_room(request, client, length)
         limits = {"max_bytes": MAX_ARTEFACT_BYTES, "max_test_set_bytes": MAX_TEST_SET_BYTES}
         return web.json_response({**limits, "keep_seconds": KEEP_SECONDS})

@@ -98,6 +98,10 @@ class Receiver:
     def build_routes(self) -> list[web.RouteDef]:
         return [web.post(PROBE_PATH, self.on_probe), web.post(f"{UPLOADS_PATH}/{{upload}}/{{index}}", self.on_block)]
 
+    def validate_room(self, size: int) -> None:
+        """Raise Retry(STORE_FULL) unless the folder for unfinished uploads could take a file of this size now."""
+        self._spool.validate_room(size)
+
     async def on_probe(self, request: web.Request) -> web.Response:
         """Discard a block, so that a client learns before it pays whether one gets through."""
         async for _piece in _iter_pieces(request, CHUNK_BYTES):

@@ -6,16 +6,18 @@ They do not wait in the IPFS store, because its garbage collection would impose 
 import asyncio
 import io
 import os
+import shutil
 import weakref
 from collections import Counter
 from collections.abc import AsyncIterable
+from contextlib import suppress
 from dataclasses import dataclass, field
 from enum import IntEnum
 from functools import cached_property
 from math import inf
 from pathlib import Path
-from tempfile import TemporaryFile
-from typing import Final
+from tempfile import TemporaryFile, gettempdir
+from typing import Final, NoReturn
 
 from zarathustra.core.errors import Retry
 from zarathustra.core.reasons import Reason
@@ -23,6 +25,7 @@ from zarathustra.runtime.uploads.manifest import Manifest
 from zarathustra.store.blocks import translate_disk_full_errors
 from zarathustra.store.unixfs import CHUNK_BYTES
 from zarathustra.system.loop_clock import get_time
+from zarathustra.telemetry.log import get_logger
 
 MAX_BYTES: Final = 4 << 30  # stops unfinished uploads without a lease from filling the disk
 MAX_UPLOADS: Final = 1_024  # stops manifests, of up to 37 KB each, from filling the memory
@@ -90,6 +93,12 @@ class Spool:
         weakref.finalize(self, file.close)
         return file.fileno()
 
+    def validate_room(self, size: int) -> None:
+        """Raise Retry(STORE_FULL) unless the disk could take an upload of `size` bytes now."""
+        free = shutil.disk_usage(self._folder or gettempdir()).free + len(self._free) * CHUNK_BYTES
+        if max(size, CHUNK_BYTES) > free:
+            self._refuse(size)
+
     def add(self, upload: PartialUpload) -> PartialUpload:
         """Start an upload, or return the one that already has its key. Only blocks that arrive take space."""
         upload.active_at = now = get_time()
@@ -110,9 +119,7 @@ class Spool:
         try:
             async for piece in pieces:
                 self._require(upload)  # otherwise the space belongs to another upload by now
-                with translate_disk_full_errors():
-                    if os.pwrite(self._file, piece, offset + length) < len(piece):
-                        raise Retry(Reason.STORE_FULL, "the disk for uploads is full")
+                self._write_piece(piece, offset + length)
                 length += len(piece)
             if index not in upload.blocks:
                 upload.blocks[index], upload.active_at = (offset, length), get_time()
@@ -142,6 +149,18 @@ class Spool:
             if self._end and len(self._free) * CHUNK_BYTES == self._end:
                 self._free, self._end = [], 0
                 os.ftruncate(self._file, 0)
+
+    def _write_piece(self, piece: bytes, offset: int) -> None:
+        with suppress(Retry), translate_disk_full_errors():
+            if os.pwrite(self._file, piece, offset) == len(piece):
+                return
+        self._refuse(len(piece))
+
+    def _refuse(self, size: int) -> NoReturn:
+        """Tell the operator too, because otherwise only the client learns of the full disk."""
+        with suppress(OSError):  # the log may be on the same disk
+            get_logger().warning("No room for an upload", folder=str(self._folder or gettempdir()), size=size)
+        raise Retry(Reason.STORE_FULL, "the disk for uploads is full")
 
     def _allocate(self, upload: PartialUpload) -> int:
         self._require(upload)

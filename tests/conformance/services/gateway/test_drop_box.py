@@ -3,6 +3,7 @@
 import asyncio
 import gzip
 import json
+import shutil
 from collections.abc import AsyncIterator
 from contextlib import AsyncExitStack, asynccontextmanager
 from dataclasses import dataclass, replace
@@ -12,6 +13,7 @@ from typing import Any
 import aiohttp
 import numpy as np
 import pytest
+from structlog.testing import capture_logs
 
 from services.gateway.handlers import Quotas
 from tests.kit.chain.contract_node import ContractNode
@@ -127,6 +129,19 @@ async def test_upload_reports_a_full_disk(site):
     with limit_files(1):
         status, problem = await site.put(PARAMETERS)
     assert (status, problem["reason"]) == (503, "store_full")
+
+
+async def test_no_room_is_promised_while_the_temporary_folder_is_full(site, monkeypatch):
+    async def ask(size):
+        async with site.session.get(f"{site.url}/v1/projects/{PROJECT}?bytes={size}") as response:
+            return response.status
+
+    assert await ask(LIMIT) == 200
+    usage = shutil.disk_usage(".")._replace(free=LIMIT - 1)
+    monkeypatch.setattr(shutil, "disk_usage", lambda _folder: usage)  # the content store does not ask this way
+    with capture_logs() as logged:
+        assert await ask(LIMIT) == 503
+    assert "No room for an upload" in [line["event"] for line in logged]
 
 
 async def test_oversized_upload_is_rejected_before_the_body_is_read(site: Site) -> None:

@@ -1,6 +1,7 @@
 """Tests of the limits on a gateway's public port."""
 
 import asyncio
+import shutil
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 
@@ -86,6 +87,13 @@ async def test_bad_requests_are_refused_with_their_reason() -> None:
     }
     async with Port().open() as port:
         assert {path: await port.ask(path) for path in refusals} == refusals
+
+
+async def test_owner_is_promised_no_room_while_the_temporary_folder_is_full(monkeypatch) -> None:
+    usage = shutil.disk_usage(".")._replace(free=MIB - 1)
+    monkeypatch.setattr(shutil, "disk_usage", lambda _folder: usage)
+    async with Port().open() as port:
+        assert [await port.ask(f"/v1/files?bytes={size}") for size in (MIB - 1, MIB)] == [200, "store_full"]
 
 
 async def test_block_in_the_store_is_not_served_unless_the_chain_names_its_file() -> None:

@@ -125,7 +125,10 @@ def _encrypt(secret: bytes, password: bytes, version: int, cost: KeystoreCost) -
     with preserve_recursion_limit():
         from eth_keyfile.keyfile import create_keyfile_json
 
-    content = create_keyfile_json(secret, password, version=version, kdf="scrypt", iterations=cost.value)
+        from zarathustra.system.eth_keys_backend import use_constant_time_backend
+
+    with use_constant_time_backend():  # eth_keyfile derives the address from the secret
+        content = create_keyfile_json(secret, password, version=version, kdf="scrypt", iterations=cost.value)
     return json.dumps(content, indent=1)
 
 

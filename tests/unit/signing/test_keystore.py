@@ -1,6 +1,7 @@
 """Tests for keystore files: compatibility with other tools, and rejection of files that other users can read."""
 
 import json
+import os
 from collections.abc import Callable
 from inspect import signature
 from pathlib import Path
@@ -8,6 +9,7 @@ from typing import Any, Literal
 
 import pytest
 from eth_keyfile.keyfile import create_keyfile_json
+from eth_keys.backends import NativeECCBackend
 
 from tests.kit.signing.values import KEYS
 from zarathustra.core.errors import Invalid
@@ -27,6 +29,13 @@ from zarathustra.signing.keystore import (
 FAST = load_backend("fast")
 CHEAP = KeystoreCost.DEVELOPMENT
 PASSWORD = "zur Einsamkeit 🔑"
+
+
+def test_keystore_is_written_without_variable_time_arithmetic(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.delattr(NativeECCBackend, "private_key_to_public_key")
+    save_ecdsa_keystore(path := tmp_path / "ecdsa.json", KEYS.ecdsa, PASSWORD, cost=CHEAP)
+    assert read_address(path) == compute_address(KEYS.ecdsa)
+    assert "ECC_BACKEND_CLASS" not in os.environ
 
 
 @pytest.fixture

@@ -3,20 +3,9 @@
 from typing import Any
 
 from eth_account import Account
-from eth_keys.backends.base import BaseECCBackend
-from eth_keys.datatypes import PrivateKey, PublicKey, Signature
+from eth_keys.datatypes import PrivateKey
 
-from zarathustra.core import secp256k1
-
-
-class ConstantTimeBackend(BaseECCBackend):
-    """libsecp256k1 for eth-keys, whose own arithmetic takes a time that depends on the secret."""
-
-    def ecdsa_sign(self, msg_hash: bytes, private_key: PrivateKey) -> Signature:
-        return Signature(secp256k1.sign(private_key.to_bytes(), msg_hash))
-
-    def private_key_to_public_key(self, private_key: PrivateKey) -> PublicKey:
-        return PublicKey(secp256k1.compute_public_key(private_key.to_bytes()))
+from zarathustra.system.eth_keys_backend import ConstantTimeBackend
 
 
 class KeySigner:

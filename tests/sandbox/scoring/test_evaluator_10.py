@@ -17,7 +17,7 @@ import pytest_asyncio
 from tests.golden.make_packages import FILES, MANIFEST
 from tests.kit.paths import ROOT
 from tests.kit.scoring.goal_projects import goal_evaluator, goal_request
-from tests.kit.scoring.packed_projects import packed_data, packed_request
+from tests.kit.scoring.packed_projects import PATH_FILES, packed_data, packed_request
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.outcomes import Code
 from zarathustra.core.reasons import MACHINE_REASONS, Reason
@@ -68,6 +68,14 @@ assert os.path.expanduser("~") == os.getcwd() and sorted(os.environ) == ["HOME",
 with threading.Lock(): warnings.warn("printed"), logging.warning("logged"), print("printed"), inspect.signature(print)
 try: 1 / 0
 except ZeroDivisionError: assert "ZeroDivisionError" in traceback.format_exc()
+"""
+# Windows has these functions in C, so that they call neither `os.stat` nor `os.getcwd`.
+NATIVE_PATHS = """
+import os, posix
+def ask_the_disk(path): return posix.access(path, 0)
+def make_absolute(path, strict=False): return os.path.join(posix.getcwd(), path)
+vars(os.path).update(dict.fromkeys(["exists", "lexists", "isfile", "isdir"], ask_the_disk))
+vars(os.path).update(abspath=make_absolute, realpath=make_absolute)
 """
 
 
@@ -134,6 +142,13 @@ async def test_standard_modules_are_those_of_the_released_format(score):
 
 async def test_ordinary_code_finds_its_files(score):
     assert (await score(build_job(ORDINARY_FILES))).scores
+    assert (await score(build_job(PATH_FILES))).scores
+
+
+async def test_dry_run_finds_packed_files_where_os_path_asks_the_disk_as_on_windows(tmp_path, monkeypatch):
+    (tmp_path / "sitecustomize.py").write_text(NATIVE_PATHS)
+    monkeypatch.setenv("PYTHONPATH", str(tmp_path))
+    assert (await score_unsandboxed(build_job(PATH_FILES))).scores
 
 
 @pytest.mark.parametrize("module", ["socket", "email", "shutil", "scipy", "torch", "zarathustra.sandbox.frames"])

@@ -2,6 +2,7 @@
 
 import builtins
 import errno
+import genericpath
 import glob
 import gzip
 import io
@@ -96,6 +97,25 @@ class PackedFiles:
         if not name or not (self.is_file(path) or self.is_folder(path)):
             raise FileNotFoundError(errno.ENOENT, "No such file in the project's packages", name)
         return path
+
+
+def replace_native_path_functions() -> None:
+    """Make `os.path` use only functions that `PackedFiles.mount` replaces. On Windows, it asks the disk directly."""
+    tests = {name: getattr(genericpath, name) for name in ("exists", "isfile", "isdir", "islink")}
+    vars(os.path).update(tests, lexists=genericpath.exists, abspath=_make_absolute, realpath=_resolve)
+    if hasattr(globber := vars(glob).get("_StringGlobber"), "lexists"):  # Python 3.14 keeps the original function
+        globber.lexists = staticmethod(genericpath.exists)  # type: ignore[union-attr]
+
+
+def _make_absolute(path: Any) -> str:
+    return os.path.normpath(os.path.join(ROOT, os.fsdecode(path)))
+
+
+def _resolve(path: Any, *, strict: object = False) -> str:
+    """Stands in for `os.path.realpath`. An archive has no links."""
+    if strict is True:
+        os.stat(path)
+    return _make_absolute(path)
 
 
 class _NamedBytes(io.BytesIO):

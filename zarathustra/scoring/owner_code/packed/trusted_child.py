@@ -21,7 +21,7 @@ from zarathustra.scoring.owner_code.bytecode import FILE_NAME
 from zarathustra.scoring.owner_code.messages import RoundJob, parse_round_job
 from zarathustra.scoring.owner_code.model_calls import Exchange
 from zarathustra.scoring.owner_code.packed import rounds
-from zarathustra.scoring.owner_code.packed.files import ROOT
+from zarathustra.scoring.owner_code.packed.files import ROOT, replace_native_path_functions
 from zarathustra.scoring.owner_code.packed.importer import PackedImporter
 from zarathustra.scoring.owner_code.packed.rules import RULES
 from zarathustra.scoring.owner_code.packed.stubs import StubUsedError
@@ -52,6 +52,7 @@ def main() -> None:
     program.warm_up()
     rounds.warm_up(sys.argv[1])
     complete_lazy_imports()
+    replace_native_path_functions()
 
     def exchange(call: bytes) -> bytes:
         write_answer(responses, call)

@@ -34,7 +34,7 @@ def main() -> None:
     tokens = model.generate(**inputs, max_new_tokens=12, do_sample=False)
     texts = tokenizer.batch_decode(tokens[:, inputs.input_ids.shape[1] :], skip_special_tokens=True)
     for chat, text in zip(chats[:SHOWN], texts, strict=False):
-        print(f"{chat[-1]['content']} → {text}")
+        print(f"{chat[-1]['content']} -> {text}")
     rewards = [task["compare"](text, row["answer"]) for text, row in zip(texts, rows, strict=True)]
     print(f"the mean reward of {len(rows)} answers is {np.mean(rewards):.4f}")
 

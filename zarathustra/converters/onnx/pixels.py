@@ -39,7 +39,7 @@ class Scaling:
 
 UNIT: Final = Scaling("from 0 to 1")
 IMAGENET: Final = Scaling("with ImageNet's normalization", (0.485, 0.456, 0.406), (0.229, 0.224, 0.225))
-COMMON: Final = (UNIT, IMAGENET, Scaling("from −1 to 1", (0.5,), (0.5,)), Scaling("from 0 to 255", std=(1 / 255,)))
+COMMON: Final = (UNIT, IMAGENET, Scaling("from -1 to 1", (0.5,), (0.5,)), Scaling("from 0 to 255", std=(1 / 255,)))
 
 
 def find_usual_scaling(model: Any) -> Scaling:

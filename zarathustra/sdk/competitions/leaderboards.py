@@ -12,6 +12,7 @@ from typing import Final
 from zarathustra.chain.deployments.addresses import format_address
 from zarathustra.core.competition import Competition, Phase
 from zarathustra.core.errors import Invalid, ZarathustraError
+from zarathustra.core.formatting.rows import to_plain_text
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Address, Micro, ProjectId
 from zarathustra.formats.measures import Measure, format_number
@@ -65,7 +66,7 @@ class Leaderboards:
     host_grades: bool = False
 
     def __repr__(self) -> str:
-        return self.describe()
+        return to_plain_text(self.describe())
 
     def describe(self, *, limit: int = SHOWN_ROWS, account: Address | None = None) -> str:
         """Format the first `limit` rows of each leaderboard as a table, and the row of `account` wherever it is."""
@@ -133,7 +134,7 @@ def _name(place: int, account: Address, name: str, own: Address | None) -> tuple
 
 def _shorten(account: Address) -> str:
     address = format_address(account)
-    return f"{address[:8]}…{address[-4:]}"
+    return f"{address[:8]}...{address[-4:]}"
 
 
 def _describe_result(row: RankingRow) -> tuple[str, str, str]:

@@ -59,7 +59,7 @@ class TextSample(NamedTuple):
     def __str__(self) -> str:
         prompt, answer, completion = (repr(text[-MAX_SHOWN_CHARACTERS:]) for text in self)  # escapes control characters
         is_wrong = self.answer not in (self.completion, "")
-        return f"{prompt} → {completion}" + (f"; the answer is {answer}" if is_wrong else "")
+        return f"{prompt} -> {completion}" + (f"; the answer is {answer}" if is_wrong else "")
 
 
 def label_samples(samples: Sequence[TextSample]) -> dict[str, str]:

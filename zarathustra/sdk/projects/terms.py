@@ -222,7 +222,7 @@ def find_problems(terms: Terms, limits: MarketLimits, min_fee: Wei) -> list[str]
         ),
         (terms.seed_delay > 1, "seed_delay: must be 2 or more"),
         (terms.max_attempts > 0, "max_attempts: must be 1 or more"),
-        (terms.attempt_blocks >= limits.min_attempt_blocks, f"attempt_blocks: must be ≥ {limits.min_attempt_blocks}"),
+        (terms.attempt_blocks >= limits.min_attempt_blocks, f"attempt_blocks: must be >= {limits.min_attempt_blocks}"),
         (
             life <= MAX_TASK_BLOCKS,
             f"seed_delay + max_attempts × attempt_blocks: must be at most {MAX_TASK_BLOCKS}, found "

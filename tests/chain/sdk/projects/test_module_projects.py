@@ -93,7 +93,7 @@ async def test_very_good_baseline_with_a_goal_is_checked_published_and_dry_run(m
     offer = "1.000e-8 → 5.000e-9 earns up to 0.104 ETH"  # ln 2 / (asinh 1000 − asinh 1) = 0.1032
 
     report = str(CheckReport(local, await preflight.run_evaluator_preflight(files, terms, preflight.open_jailed), 12))
-    assert offer in report
+    assert offer.replace("→", "->") in report
     assert "level" not in report
 
     with pytest.raises(Invalid, match="16, 32, 64, 96 or 128 rounds"):

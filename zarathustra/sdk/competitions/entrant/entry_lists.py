@@ -8,6 +8,7 @@ from typing import Final
 from zarathustra.chain.events.search import EventSearch
 from zarathustra.core.competition import Competition, Phase
 from zarathustra.core.errors import Invalid, Retry, ZarathustraError
+from zarathustra.core.formatting.rows import to_plain_text
 from zarathustra.core.project import MAX_PROJECT
 from zarathustra.core.types import Address, ProjectId
 from zarathustra.formats.measures import Measure, format_number
@@ -69,7 +70,7 @@ class EntryList:
         legend = [NOT_STORED] if any(map(self._needs_author, self.entries)) else []
         if self.prize:
             legend.append(f"This account won the prize of {self.prize}.")
-        return "\n".join([title, table, *legend, *(f"warning: {text}" for text in self.warnings)])
+        return to_plain_text("\n".join([title, table, *legend, *(f"warning: {text}" for text in self.warnings)]))
 
     def _describe(self, entry: ListedEntry) -> tuple[str, ...]:
         public = format_public_score(self.measure, entry.public_score, self.baseline)

@@ -1,5 +1,5 @@
 // Writes a sealed model's file, with the bytes of zarathustra/formats/sealed_model.py.
-import { xchacha20poly1305 } from "@noble/ciphers/chacha";
+import { xchacha20poly1305 } from "@noble/ciphers/chacha.js";
 import { concatBytes } from "@noble/hashes/utils";
 import { hexToBytes, numberToBytes, sha256, stringToBytes } from "viem";
 

@@ -1,6 +1,6 @@
 // Account secrets, salts, join codes and encrypted entries, with the bytes of zarathustra/signing/account_secret.py,
 // zarathustra/signing/join_codes.py and zarathustra/formats/release_key.py. Keys and salts are hexadecimal, with 0x.
-import { hsalsa, xsalsa20poly1305 } from "@noble/ciphers/salsa";
+import { hsalsa, xsalsa20poly1305 } from "@noble/ciphers/salsa.js";
 import { x25519 } from "@noble/curves/ed25519";
 import { blake2b } from "@noble/hashes/blake2";
 import { hmac } from "@noble/hashes/hmac";

@@ -12,6 +12,7 @@ from tests.kit.prediction_files import DEADLINE
 from zarathustra.authoring.competitions.creation import build_competition
 from zarathustra.drafting.options import Options
 from zarathustra.drafting.row_identity import measure_known_share
+from zarathustra.formats.archives import build_archive
 from zarathustra.kinds.labelled_rows import decode_rows, decode_training_rows, list_labels, name_target
 
 pytest_plugins = ["tests.kit.short_boosting"]
@@ -44,6 +45,12 @@ def test_rows_are_recognized_in_another_kind_of_competition(old, new):
     first = build_competition(make_table(), KINDS[old])
     assert measure(first, build_competition(make_table()[1:], KINDS[new])) > 0.4
     assert measure(first, build_competition(make_table(seed=1), KINDS[new])) == measure(first, first) == 0
+
+
+def test_rows_that_an_earlier_release_published_with_apostrophes_are_decoded_without():
+    published = build_competition(make_table(), KINDS["predictions"]).artefacts
+    files = {"data.zip": build_archive([("train.csv", b"id,town,y\n1,'@Ulm,0.5\n2,Bonn,1.5\n")])}
+    assert decode_training_rows(published.spec, {}, files)["town"].tolist() == ["@Ulm", "Bonn"]
 
 
 def test_rows_are_recognized_after_corrections():

@@ -127,7 +127,7 @@ def test_init_summarizes_a_table_whose_rows_all_occur_twice(tmp_path: Path) -> N
     )
     assert ended.exit_code == 0, ended.output
     text = " ".join(ended.stdout.split())
-    for part in ("700 public, 500 hidden", "metric AUC", "00:00 UTC", "only 500 rows", f"check '{folder}'"):
+    for part in ("700 public, 500 hidden", "method AUC", "00:00 UTC", "only 500 rows", f"check '{folder}'"):
         assert part in text
     assert "mycredit.split.csv" in "".join(text.split())
     check_artefacts(load_artefacts(folder), rounds=32)

@@ -79,7 +79,7 @@ OPTIONS: Final[Mapping[str, Sections]] = {
     },
     "project init": {
         "A continuous project from your PyTorch model": (
-            "--module --evaluator --packages --weights --goal --higher-is-better --best --reward --duration"
+            "--module --evaluator --packages --weights --part --goal --higher-is-better --best --reward --duration"
         ),
         "A language model": "--max-new-tokens --rank",
         "A Gymnasium environment as its test": "--env --vec-normalize --episodes --max-steps --sample-actions "
@@ -103,7 +103,7 @@ OPTIONS: Final[Mapping[str, Sections]] = {
         "Network and account": "--network --key-file --password-file",
     },
     "submission submit": {
-        "Checking the entry": "--fitted-on --accept --force",
+        "Checking the entry": "--fitted-on --part --accept --force",
         "A continuous project": "--min-reward",
         "Entering a competition": "--pay-to --join --free --notify --leave-with-relayer",
         "Records and leaderboards": "--name --note --hide-scores",

@@ -31,7 +31,7 @@ class Pickled:
         return list(zip(self.items[::2], self.items[1::2], strict=True))
 
 
-def parse_pickle(content: bytes) -> Any:
+def parse_pickle(content: bytes | bytearray) -> Any:
     """Return a pickle's value as scalars, tuples and `Pickled`s, which may form cycles.
 
     Memory is proportional to the content's length. A damaged pickle can raise any exception.

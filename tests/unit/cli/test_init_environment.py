@@ -15,6 +15,7 @@ from zarathustra.cli.main import cli
         ("--module net.py:Net --evaluator file --max-steps 9", "--max-steps needs --env"),
         ("--module net.py:Net --evaluator file --env CartPole-v1", "--evaluator cannot be combined with --env"),
         ("--module net.py:Net --env CartPole-v1 --vec-normalize file", "--vec-normalize needs a saved"),
+        ("--module net.py:Net --evaluator file --part ema", "--part needs --weights"),
         ("--module ppo.zip --env CartPole-v1 --weights file", "--weights cannot be combined with a saved"),
     ],
 )

@@ -137,7 +137,7 @@ def test_damaged_file_ends_in_a_refusal_or_is_read(kind: str, path: Path) -> Non
     if kind == "torch":
         torch.save({"model": STATE, "ema": list(STATE.values()), "history": np.ones(2)}, path)
     else:
-        np.savez(path, **{name: tensor.numpy() for name, tensor in STATE.items()})  # type: ignore[arg-type]
+        np.savez(path, **{name: tensor.numpy() for name, tensor in STATE.items()})
     with ZipFile(path) as archive:
         name = archive.namelist()[0]
         intact, generator = archive.read(name), random.Random(0)

@@ -245,7 +245,8 @@ def test_frozen_twin_inside_the_projects_model_is_no_second_model() -> None:
     module.add_module("prior", nn.Sequential(nn.Linear(2, 2)).requires_grad_(False))
     architecture, weights, base = convert_module(module, torch.ones(2, 2))
 
-    for checkpoint in (module.state_dict(), {"state_dict": module.state_dict()}):
+    checkpoints: list[Any] = [module.state_dict(), {"state_dict": module.state_dict()}]
+    for checkpoint in checkpoints:
         assert encode_weights(checkpoint, parse_architecture(architecture), base) == weights
 
 

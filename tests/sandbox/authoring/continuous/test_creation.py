@@ -262,11 +262,11 @@ def test_command_makes_a_project_from_windows_files_and_a_checkpoint(tmp_path, c
     generate = "def generate(rng, n):\n    x = rng.normal(size=(n, 1))\n    return x, 3 * x[:, 0] + 0.25\n"
     (tmp_path / "data.py").write_text(generate, encoding="utf-8-sig", newline="\r\n")
     (tmp_path / "net.py").write_text("from torch.nn import Linear\nprint('loaded')\n", newline="\r\n")
-    torch.save(build_line(3).state_dict(), "best.pt")
+    torch.save({"model": build_line(1).state_dict(), "ema": build_line(3).state_dict()}, "best.pt")
     options = "--metric MAE --goal 0.01 --module net.py:Linear(1,1,False) --evaluator data.py --weights best.pt"
 
     with pytest.raises(SystemExit) as ended:
-        main(["project", "init", "project", *options.split(), "--json"])
+        main(["project", "init", "project", *options.split(), "--part", "ema", "--json"])
 
     assert not ended.value.code
     assert json.loads(capsys.readouterr().out)["operator_score"] == pytest.approx(0.25)

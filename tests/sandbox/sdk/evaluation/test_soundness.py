@@ -151,12 +151,12 @@ async def test_clipping_is_reported_at_both_ends_in_the_owners_unit(score):
 async def test_baseline_that_solves_nothing_is_told_from_a_constant_test(score, loss, is_constant):
     job, _ = build_jobs(goal_request(goal_evaluator(f"loss = {loss}")))
     spec = ProjectSpec(architecture=job.architecture, evaluator=job.evaluator, preprocessing=b"")
-    checking = _check_model_matters(score, job, await score(job), spec)
+    findings = await _check_model_matters(score, job, await score(job), spec)
     if is_constant:
-        with pytest.raises(Invalid, match="whatever it predicts"):
-            await checking
+        with pytest.raises(Refusal, match="whatever it predicts"):
+            decide(findings)
     else:
-        assert await checking == [SOLVES_NOTHING]
+        assert findings == [SOLVES_NOTHING]
 
 
 def test_score_of_zero_is_shown_as_zero():

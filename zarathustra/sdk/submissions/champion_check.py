@@ -3,7 +3,7 @@
 A sealed project takes at most one fee. Others limit the loss to that only if the champion changes after the commit.
 """
 
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Iterable
 from dataclasses import dataclass, field, replace
 from typing import Final
 
@@ -150,7 +150,7 @@ class ChampionCheck:
             self.notify(Notice("dry run", PREDICTIONS[situation.dry_run]))
         reason = Reason.NEW_CHAMPION if situation.has_winner else Reason.BOND_AT_RISK
         found = [Finding(rule, *_describe_risk(rule, situation, project_id, self.failure), reason) for rule in risks]
-        return [*found, *advice]
+        return [*(_add_versions(finding, advice) for finding in found), *advice]
 
     async def _report_new_champion(self, index: SubmissionIndex, ticket: Ticket) -> None:
         champion = await self.reader.market.fetch_submission(ticket.project_id, index)
@@ -198,7 +198,8 @@ class ChampionCheck:
             return NoScore.IMPOSSIBLE if isinstance(error, DryRunImpossibleError) else NoScore.FAILED
         self.reward = predict_reward(project, trial)
         if self.reward is None:
-            sentences = [f"the dry run ended with {trial.outcome.name}", *map(str, _list_version_warnings(trial))]
+            about_versions = _list_version_warnings(trial.findings)
+            sentences = [f"the dry run ended with {trial.outcome.name}", *map(str, about_versions)]
             self.failure = ". ".join(sentences).removesuffix(".")
         return trial if _is_verdict_on_model(trial.outcome) else NoScore.FAILED
 
@@ -209,7 +210,7 @@ class ChampionCheck:
         trial = await self._make_dry_run(project_id, model)
         if isinstance(trial, NoScore):
             return replace(situation, dry_run=trial), []
-        advice = [*check_cap_loss(trial), *_list_version_warnings(trial)]
+        advice = [*check_cap_loss(trial), *_list_version_warnings(trial.findings)]
         chance = trial.promotion_chance
         if trial.outcome is Outcome.IMPROVED and chance is not None and chance < LIKELY_WIN:
             advice.append(Finding(Rule.UNSURE_WIN, UNSURE_WIN.format(chance=chance)))
@@ -218,8 +219,15 @@ class ChampionCheck:
         return replace(situation, dry_run=trial.outcome, cap_loss=trial.cap_loss), advice
 
 
-def _list_version_warnings(trial: Trial) -> list[Finding]:
-    return [finding for finding in trial.findings if finding.rule is Rule.DRY_RUN_VERSIONS]
+def _list_version_warnings(findings: Iterable[Finding]) -> list[Finding]:
+    return [finding for finding in findings if finding.rule is Rule.DRY_RUN_VERSIONS]
+
+
+def _add_versions(risk: Finding, advice: Iterable[Finding]) -> Finding:
+    """Name other library versions in the objection to a failed dry run, because a refusal prints no warnings."""
+    if risk.rule is not Rule.FAILS_DRY_RUN:
+        return risk
+    return replace(risk, remedy=" ".join([*map(str, _list_version_warnings(advice)), risk.remedy]))
 
 
 def _describe_risk(rule: Rule, situation: Situation, project_id: ProjectId, failure: str) -> tuple[str, str]:

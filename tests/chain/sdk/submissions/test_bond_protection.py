@@ -3,6 +3,7 @@
 import asyncio
 import shutil
 from dataclasses import dataclass, field, replace
+from functools import partial
 from pathlib import Path
 from types import SimpleNamespace
 
@@ -17,6 +18,7 @@ from tests.kit.waiting import within
 from zarathustra.chain.contract_releases import NEWEST, SEVENTH
 from zarathustra.chain.contracts import COIN
 from zarathustra.core.errors import Invalid, Retry
+from zarathustra.core.findings import Finding, Rule
 from zarathustra.core.outcomes import Code, Outcome
 from zarathustra.core.reasons import Reason
 from zarathustra.sdk.api.projects import ProjectHandle
@@ -127,6 +129,17 @@ async def test_dry_run_without_a_verdict_on_the_model_stops_the_submission(noteb
         with pytest.raises(Invalid, match=f"was not tried.*{cause}"):
             await notebook.submit(BEST, score=score)
     assert await notebook.count_bonds() == 0
+
+
+async def test_submission_that_a_failed_dry_run_stops_names_the_other_numpy(notebook):
+    about_numpy = Finding(Rule.DRY_RUN_VERSIONS, "This machine has numpy 9.0.")
+
+    async def fail(outcome, *arguments):
+        return replace(await predict(outcome)(*arguments), findings=(about_numpy,))
+
+    for outcome in (Outcome.EVALUATOR_FAILED, Outcome.INVALID):
+        with pytest.raises(Invalid, match=rf"{outcome.name}.*numpy 9\.0"):
+            await notebook.submit(BEST, score=partial(fail, outcome))
 
 
 @pytest.mark.parametrize("uses_wallet", [False, True])

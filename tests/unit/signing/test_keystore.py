@@ -33,9 +33,10 @@ PASSWORD = "zur Einsamkeit 🔑"
 
 def test_keystore_is_written_without_variable_time_arithmetic(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.delattr(NativeECCBackend, "private_key_to_public_key")
+    environment = dict(os.environ)
     save_ecdsa_keystore(path := tmp_path / "ecdsa.json", KEYS.ecdsa, PASSWORD, cost=CHEAP)
     assert read_address(path) == compute_address(KEYS.ecdsa)
-    assert "ECC_BACKEND_CLASS" not in os.environ
+    assert os.environ == environment
 
 
 @pytest.fixture

@@ -71,6 +71,9 @@ jobs:
       - name: Start a local cluster for the chart's tests
         if: startsWith(matrix.part, 'chart')
         uses: helm/kind-action@v1
+      - name: Install Wine for the client's test on Windows
+        if: matrix.part == 'windows-client'
+        run: sudo apt-get update && sudo apt-get install --yes --no-install-recommends wine wine64
       - uses: actions/cache@v5
         with:
           path: .cache/real-parts/geth

@@ -36,9 +36,10 @@ USELESS = "not clearly better than a constant"
 def test_baseline_has_the_best_validation_score(tmp_path: Path, target: np.ndarray, best: set[str]) -> None:
     steps: list[str] = []
     draft = create(tmp_path, {"x": X, "y": target}, baseline="best", progress=steps.append).draft
-    assert steps[-2:] == [
+    assert steps[-3:] == [
         "validating: boosted trees (4 of 4)",
         f"training the baseline ({draft.validation.baseline}) on 500 rows",
+        "scoring the baseline on the hidden rows",
     ]
     assert draft.validation.baseline == max(draft.estimates, key=lambda one: one.score).model
     assert draft.validation.baseline in best

@@ -31,9 +31,7 @@ def model_argument(command: F) -> F:
 
     @click.argument("parameters", metavar="ENTRY", type=FILE_OR_FOLDER)
     @click.option("--fitted-on", type=FILE, help="The table that you passed to `fit`, to check it for edited columns.")
-    @click.option(
-        "--part", metavar="KEY", help="The model to take from a checkpoint that holds several, such as `ema`."
-    )
+    @click.option("--part", metavar="KEY", help="The weights to take from a checkpoint with several, such as `ema`.")
     @accept_options
     @wraps(command)
     def with_model(

@@ -94,10 +94,16 @@ class StoredProject:
     open_until: BlockNumber
     owner_pays_misses: bool
     terms_hash: bytes
+    reserved: Wei | None = None  # of the pool, for the running task; contracts before 0.13.0 do not report it
+
+    @property
+    def remainder(self) -> Wei:
+        """The part of the pool that nobody has won yet."""
+        return Wei(self.pool_free + (self.reserved or 0))
 
     @property
     def ledger(self) -> Ledger:
-        return Ledger(self.baseline_score, self.rewards_paid)
+        return Ledger.of(self)
 
 
 @dataclass(frozen=True)
@@ -125,10 +131,11 @@ class StoredOffer:
     offered_at: BlockNumber
     key_hash: bytes
     key: bytes
+    paid_limit: Wei | None = None  # absent before contracts 0.13.0
 
     def to_offer(self) -> Offer | None:
         key = self.key if any(self.key) else None
-        return Offer(self.price, self.key_hash, key, self.offered_at) if self.offered_at else None
+        return Offer(self.price, self.key_hash, key, self.offered_at, self.paid_limit) if self.offered_at else None
 
 
 @dataclass(frozen=True)

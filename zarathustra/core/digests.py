@@ -94,6 +94,16 @@ class Domain:
 
 
 @dataclass(frozen=True)
+class TaskRewards:
+    """The facts with which operators price a challenger's progress since the baseline, as of the task's opening."""
+
+    baseline_cid: Cid
+    rewards_paid: Wei  # including withheld rewards
+    reward_rate: Wei  # per 10⁻⁶ of gain
+    min_gain: Micro
+
+
+@dataclass(frozen=True)
 class TaskInput:
     """The inputs of a task's evaluation, except the seed. They are fixed on chain when the task opens."""
 
@@ -107,6 +117,8 @@ class TaskInput:
     alpha_ppm: Ppm
     tolerance: Micro
     data: bytes = b""  # 32-byte id of the data that the project's gate contract set; empty without a gate
+    rewards: TaskRewards | None = None  # of a challenger without a gate or a FIXED reward, from contracts 0.13.0 on
+    entries: int = 0  # a competition's registered entries, in its checks and claims, from contracts 0.13.0 on
 
     def __post_init__(self) -> None:
         validate_length("task_id", self.task_id, 32)
@@ -115,7 +127,7 @@ class TaskInput:
         for name in ("architecture_cid", "evaluator_cid", "champion_cid", "challenger_cid"):
             validate_range(f"length of {name}", len(getattr(self, name).encode()), 0, MAX_CID_LENGTH)
         validate_range("rounds", self.rounds, 0, 2**16 - 1)
-        for name in ("k", "alpha_ppm", "tolerance"):
+        for name in ("k", "alpha_ppm", "tolerance", "entries"):
             validate_range(name, getattr(self, name), 0, 2**32 - 1)
 
 

@@ -143,6 +143,12 @@ class Project:
     params: ProjectParams
     baseline_score: Micro = Micro(0)  # this and `rewards_paid` are 0 if the reward rule is FIXED
     rewards_paid: Wei = Wei(0)  # including withheld rewards
+    reserved: Wei | None = None  # of the pool, for the running task; contracts before 0.13.0 do not report it
+
+    @property
+    def remainder(self) -> Wei:
+        """The part of the pool that nobody has won yet."""
+        return Wei(self.pool_free + (self.reserved or 0))
 
 
 @dataclass(frozen=True)
@@ -175,10 +181,12 @@ class Offer:
     """The terms on which a sealed model was revealed, in block `offered_at`.
 
     A reward below `price` is a miss. `key` opens the model, and is None until it is published after a win. `key_hash`
-    is its SHA-256 hash.
+    is its SHA-256 hash. The offer is returned unscored once the project's rewards total more than `paid_limit`, which
+    is None before contracts 0.13.0.
     """
 
     price: Wei
     key_hash: bytes
     key: bytes | None
     offered_at: BlockNumber
+    paid_limit: Wei | None = None

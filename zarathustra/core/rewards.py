@@ -8,7 +8,7 @@ rewards total at most the price of the winner's progress since the baseline, plu
 from dataclasses import dataclass
 from typing import Final, Protocol
 
-from zarathustra.core.project import Project, RewardRule
+from zarathustra.core.project import RewardRule
 from zarathustra.core.types import Wei
 
 ALLOWANCE_PERCENT: Final = 10  # of the maximum reward
@@ -36,6 +36,19 @@ class Scored(Protocol):
     def gain_lower_bound(self) -> int: ...
 
 
+class Funded(Protocol):
+    """The rewards that a project has paid and has left, as in `Project` and `StoredProject`."""
+
+    @property
+    def baseline_score(self) -> int: ...
+    @property
+    def rewards_paid(self) -> int: ...
+    @property
+    def reserved(self) -> int | None: ...
+    @property
+    def remainder(self) -> int: ...
+
+
 @dataclass(frozen=True)
 class RewardSchedule:
     """`RewardTerms` without the rest of a project."""
@@ -48,14 +61,20 @@ class RewardSchedule:
 
 @dataclass(frozen=True)
 class Ledger:
-    """The state that the cap depends on: the baseline's on-chain score, and all rewards so far, withheld ones too."""
+    """The state that the cap depends on: the baseline's on-chain score, and all rewards so far, withheld ones too.
+
+    `remainder` is what the pool has left. It is None before contracts 0.13.0, which score a model only while the pool
+    holds the maximum reward.
+    """
 
     baseline_score: int = 0
     rewards_paid: int = 0
+    remainder: int | None = None
 
     @classmethod
-    def of(cls, project: Project) -> "Ledger":
-        return cls(project.baseline_score, project.rewards_paid)
+    def of(cls, project: Funded) -> "Ledger":
+        remainder = None if project.reserved is None else project.remainder
+        return cls(project.baseline_score, project.rewards_paid, remainder)
 
 
 NO_WINS: Final = Ledger()
@@ -93,11 +112,12 @@ def compute_min_reward(terms: RewardTerms) -> Wei:
 
 
 def compute_unpaid(terms: RewardTerms, ledger: Ledger, score: int) -> Wei | None:
-    """Return the most that the cap lets a model with this score earn, or None if no cap applies."""
+    """Return the most that the cap and the pool let a model with this score earn, or None if no cap applies."""
     if not _is_capped(terms, ledger):
         return None
     price = terms.reward_rate * (score - ledger.baseline_score)
-    return Wei(max(0, price + compute_allowance(terms) - ledger.rewards_paid))
+    unpaid = max(0, price + compute_allowance(terms) - ledger.rewards_paid)
+    return Wei(unpaid if ledger.remainder is None else min(unpaid, ledger.remainder))
 
 
 def compute_score_to_beat(terms: RewardTerms, ledger: Ledger, champion: int) -> int:

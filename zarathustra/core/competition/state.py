@@ -70,6 +70,7 @@ class Details:
         checks: How often the test set has been released. The checks are submissions 1 to `checks`.
         has_entries: Whether any model is registered. Contracts 0.3.0 do not report this.
         ending: Why the competition was ended early, if it was.
+        entries: How many models are registered, without replaced ones. Contracts before 0.13.0 report 0.
     """
 
     version: int = 0
@@ -79,6 +80,7 @@ class Details:
     checks: int = 0
     has_entries: bool = False
     ending: Ending = Ending.NONE
+    entries: int = 0
 
 
 @dataclass(frozen=True)

@@ -294,13 +294,14 @@ def _describe_scoring(
         rows = _describe_preflight(tried, project.measure)
         if project.spec.has_own_model:  # its terms are derived, and a larger min_gain would rule out later progress
             del rows["suggested"]
-    terms, time = project.terms, f"{tried.needed_blocks} blocks of {block_seconds:.3g} s"
+    terms = project.terms
     if project.has_network_tasks:
-        blocks = f"operators need {time}, and the network allows {terms.attempt_blocks * terms.max_attempts:,}"
+        allowed = f"the network's {terms.attempt_blocks * terms.max_attempts:,}"
     else:
-        blocks = f"an attempt needs {time}, and attempt_blocks is {terms.attempt_blocks}"
+        allowed = f"an attempt's {terms.attempt_blocks}"
     model = "for the largest entry" if project.spec.has_open_architecture else "per model here"
-    return {**rows, "time": f"{tried.seconds:.1f} s {model}; {blocks}"}
+    blocks = f"{tried.needed_blocks} of {allowed} blocks of {block_seconds:.3g} s"
+    return {**rows, "time": f"{tried.seconds:.1f} s {model}; needs {blocks}"}
 
 
 def _describe_level(project: LocalProject) -> str:

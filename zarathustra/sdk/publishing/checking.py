@@ -129,8 +129,7 @@ async def _check_network(
 ) -> tuple[LocalProject, str, float]:
     """Add to `findings`. Return the project as it would be published, the skipped checks, and the block time."""
     if network is None:
-        support = "the engine and hidden test sets" if project.test_set else "the engine"
-        not_checked = f"the operators' support for {support}, {ON_CHAIN}: no network is configured"
+        not_checked = "whether operators can host it: no network is configured"
     else:
         try:
             async with connect(network) as reader:

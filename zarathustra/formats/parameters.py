@@ -56,9 +56,11 @@ def compute_max_parameters_bytes(architecture: AnyArchitecture) -> int:
 
 
 def get_adapter_rules(model: PinnedModel) -> AdapterRules:
-    """Return what a project accepts. A base from a local folder has no name that an adapter could record."""
+    """Return what a project accepts."""
     base = model.base
-    return AdapterRules(model.config, base.repository if base.commit else "", base.commit, model.rank)
+    # Given a folder's bare name, peft would download whichever model has that name on the Hub.
+    source = base.repository if base.commit else f"./{base.repository}"
+    return AdapterRules(model.config, source, base.commit, model.rank)
 
 
 def compute_parameters_limit(architecture: AnyArchitecture) -> int:

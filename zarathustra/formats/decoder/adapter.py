@@ -60,7 +60,10 @@ _ALLOWED_VALUES: Final[Mapping[str, tuple[object, ...]]] = {
 
 @dataclass(frozen=True)
 class AdapterRules:
-    """What a project accepts: adapters for the base in a Hugging Face repository at a commit, up to a rank."""
+    """What a project accepts: adapters for the base in a Hugging Face repository at a commit, up to a rank.
+
+    A base that is not on the Hub has a relative path as its repository, and no revision.
+    """
 
     config: DecoderConfig
     repository: str
@@ -212,8 +215,10 @@ def _validate_features(settings: Mapping[str, Any]) -> None:
 
 
 def _validate_base(settings: Mapping[str, Any], rules: AdapterRules) -> None:
+    if not rules.revision:  # a local folder may be a copy of any repository, and its own copies may have any name
+        return
     for name, expected in (("base_model_name_or_path", rules.repository), ("revision", rules.revision)):
-        if expected and settings.get(name) and str(settings[name]).lower() != expected.lower():  # the Hub ignores case
+        if settings.get(name) and str(settings[name]).lower() != expected.lower():  # the Hub ignores case
             raise _refuse(Reason.BAD_ARGUMENT, f"has {_show(name, settings[name])}, but the project's is {expected}")
 
 

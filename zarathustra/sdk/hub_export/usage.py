@@ -31,7 +31,10 @@ from transformers import AutoModelForCausalLM
 base_model = AutoModelForCausalLM.from_pretrained({source}, dtype="float32")
 model = peft.PeftModel.from_pretrained(base_model, str(folder)).eval()"""
 PINNED_NOTE: Final = "This is a LoRA adapter for `{base}`, and the score holds for exactly that revision."
-LOCAL_BASE_NOTE: Final = " That base is not on the Hub: `base_folder` is the path of your copy of it."
+LOCAL_BASE_NOTE: Final = (
+    " That base is not on the Hub: `base_folder` is the path of your copy of it. `AutoPeftModelForCausalLM` looks for"
+    " it in `{path}`."
+)
 
 SB3_CODE: Final = """\
 from safetensors.torch import load_file

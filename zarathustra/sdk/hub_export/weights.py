@@ -90,12 +90,13 @@ def _unpack_lora(model: PinnedModel, parameters: bytes) -> ModelFiles:
     """Return a peft folder. A pinned base's name has only letters, digits and `._-/@`, so it is safe in a card."""
     base, rules = model.base, get_adapter_rules(model)
     source = f'"{base.repository}", revision="{base.commit}"' if base.commit else "base_folder"
+    local_note = "" if base.commit else usage.LOCAL_BASE_NOTE.format(path=rules.repository)
     return ModelFiles(
         unpack_adapter(parameters, rules),
         library="peft",
         code=usage.PINNED_CODE.format(source=source),
-        note=usage.PINNED_NOTE.format(base=base.name) + ("" if base.commit else usage.LOCAL_BASE_NOTE),
-        base_model=rules.repository,
+        note=usage.PINNED_NOTE.format(base=base.name) + local_note,
+        base_model=base.repository if base.commit else "",
     )
 
 

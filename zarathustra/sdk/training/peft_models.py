@@ -33,7 +33,8 @@ def attach_adapter(pretrained: Any, model: PinnedModel, parameters: bytes) -> An
     An adapter that changes nothing could learn nothing, so it becomes a new one of the project's rank on all layers.
     """
     peft, rules = import_module("peft"), get_adapter_rules(model)
-    pretrained.name_or_path = rules.repository or pretrained.name_or_path  # peft records it as the base's name
+    if model.base.commit:
+        pretrained.name_or_path = rules.repository  # peft records it as the base's name
     if not any(lora.b.any() for lora in parse_adapter(parameters, rules).modules.values()):
         sizes = {"r": model.rank, "lora_alpha": 2 * model.rank}
         config = peft.LoraConfig(**sizes, target_modules="all-linear", task_type="CAUSAL_LM")

@@ -138,7 +138,7 @@ def test_folder_remembers_that_the_base_solves_nothing(base, tmp_path):
     assert [finding.rule for finding in load_findings(tmp_path / "project")] == ["solves-nothing"]
 
 
-def test_adapter_of_another_rank_has_the_score_of_peft_and_so_has_its_export(kit, project, base, tmp_path):
+def test_adapter_of_another_rank_and_its_export_score_as_in_peft(kit, project, base, tmp_path, monkeypatch):
     root, _, files = project
     lora = build_lora(base, lora_alpha=5, use_rslora=True)
     adapter = encode_weights(lora, files.spec.fixed_architecture)
@@ -151,6 +151,9 @@ def test_adapter_of_another_rank_has_the_score_of_peft_and_so_has_its_export(kit
     exec(exported.code, names)  # noqa: S102
     assert found == pytest.approx(compute_rounds(kit, root, names["model"]), abs=1e-5)
     assert len(sample_completions(files, adapter, is_trusted=False)) == 3
+    monkeypatch.chdir(base.parent)
+    automatic = import_module("peft").AutoPeftModelForCausalLM.from_pretrained(tmp_path / "export", dtype="float32")
+    assert found == pytest.approx(compute_rounds(kit, root, automatic), abs=1e-5)
 
 
 def test_unsuitable_entry_is_refused_by_name(project, base):

@@ -15,9 +15,10 @@ TABLES: Final = {
     "verdicts": verdicts.iter_rows,
     "accuracy": accuracy.iter_rows,
     "contributors": incentives.iter_contributor_rows,
+    "cumulative": incentives.iter_cumulative_rows,
     "honest": incentives.iter_honest_rows,
     "steps": small_steps.iter_honest_rows,
-    "top-up": small_steps.iter_attack_rows,
+    "repairs": small_steps.iter_attack_rows,
     "owners": incentives.iter_owner_rows,
     "posting": posting.iter_rows,
 }

@@ -1,9 +1,8 @@
-"""Compares LINEAR and CAPPED over whole projects: what the best strategies gain, and what honest contributors lose."""
+"""Compares the reward rules over whole projects: what the best strategies gain, and what honest contributors lose."""
 
 from collections.abc import Iterator
-from dataclasses import replace
 from functools import partial
-from typing import Final
+from typing import Final, NamedTuple
 
 import numpy as np
 from scipy import optimize, stats
@@ -28,31 +27,63 @@ FAMILIES: Final[dict[str, losses.Family]] = {
     "shared crashes": losses.sample_shared_crashes,
     "own crashes": losses.sample_episodes,
 }
-ATTACKS: Final = (  # the losses, the goal's improvement over the baseline, and the attacker's skill
-    *(("proportional", improvement, SKILL) for improvement in (0.5, 0.999, 0.1, 0.02)),
-    ("proportional", 0.5, 0.02),
-    ("shared crashes", 0.5, SKILL),
-    ("own crashes", 0.5, SKILL),
-    ("own crashes", 0.1, 0),
-)
 
 Row = tuple[object, ...]
 
 
+class Attack(NamedTuple):
+    """A contributor's situation: the losses, the goal's improvement, its real progress, and what others have sold."""
+
+    losses: str
+    improvement: float
+    skill: float
+    sold: float = 0
+
+
+ATTACKS: Final = (
+    *(Attack("proportional", improvement, SKILL) for improvement in (0.5, 0.999, 0.1, 0.02)),
+    Attack("proportional", 0.5, 0.02),
+    Attack("shared crashes", 0.5, SKILL),
+    Attack("own crashes", 0.5, SKILL),
+    Attack("own crashes", 0.1, 0),
+)
+CUMULATIVE_ATTACKS: Final = (
+    *(Attack(name, 0.5, SKILL) for name in ("own crashes", "heavy-tailed", "smooth", "shared crashes")),
+    *(Attack("proportional", improvement, skill) for improvement, skill in ((0.5, SKILL), (0.1, 0.02), (0.02, 0.05))),
+    Attack("own crashes", 0.5, 0.02),
+    Attack("own crashes", 0.1, 0),
+    Attack("own crashes", 0.5, 0.01, sold=0.5),
+    *(Attack(name, 0.5, 0.05, sold=0.5) for name in ("own crashes", "heavy-tailed", "smooth", "proportional")),
+)
+
+
 def iter_contributor_rows() -> Iterator[Row]:
-    """The mean profit of the best strategy that the search finds for a contributor, and its standard error."""
+    """The mean profit of the best strategy that the search finds on earlier markets, and its standard error."""
     rng = np.random.default_rng(0)
     known = [HONEST_SALE]
     yield "losses", "goal", "noise", "real progress", "LINEAR", "CAPPED"
-    for name, improvement, skill in ATTACKS:
-        capped, cells = create_project(FAMILIES[name], ROUNDS, improvement, rng), []
-        for project in (replace(capped, rule=RewardRule.LINEAR), capped):
-            run = partial(run_contributor, project, skill)
-            is_follow_up = project.rule is RewardRule.LINEAR and len(known) > 1
+    for attack in ATTACKS:
+        project, cells = create_project(FAMILIES[attack.losses], ROUNDS, attack.improvement, rng), []
+        for rule in (RewardRule.LINEAR, RewardRule.CAPPED):
+            run = partial(run_contributor, project.to_earlier_market(rule), attack)
+            is_follow_up = rule is RewardRule.LINEAR and len(known) > 1
             known.append(search(run, rng, candidates=LINEAR_CANDIDATES if is_follow_up else CANDIDATES, known=known))
-            profits = measure(run, known[-1])
-            cells.append(f"{profits.mean():.3f} ± {stats.sem(profits):.3f}")
-        yield name, f"{improvement:.1%}", f"{capped.noise:.1%}", skill, *cells
+            cells.append(format_profit(run, known[-1]))
+        yield attack.losses, f"{attack.improvement:.1%}", f"{project.noise:.1%}", attack.skill, *cells
+
+
+def iter_cumulative_rows() -> Iterator[Row]:
+    """The best profit under the cumulative reward, that strategy's profit without it, and all that the owner pays."""
+    rng = np.random.default_rng(0)
+    known = [HONEST_SALE]
+    yield "losses", "goal", "noise", "sold by others", "real progress", "profit", "without", "all rewards"
+    for attack in CUMULATIVE_ATTACKS:
+        project = create_project(FAMILIES[attack.losses], ROUNDS, attack.improvement, rng)
+        runs = [partial(run_contributor, market, attack) for market in (project, project.to_earlier_market())]
+        known.append(search(runs[0], rng, candidates=CANDIDATES, known=known))
+        paid = np.mean([runs[0](known[-1], rng)[1].paid for _ in range(RUNS)]) / REWARD
+        cells = *(format_profit(run, known[-1]) for run in runs), f"{paid:.3f}"
+        yield attack.losses, f"{attack.improvement:.1%}", f"{project.noise:.1%}", attack.sold, attack.skill, *cells
 
 
 def iter_honest_rows() -> Iterator[Row]:
@@ -73,15 +104,17 @@ def iter_owner_rows() -> Iterator[Row]:
         capped = create_noisy_project(losses.sample_proportional, noise)
         best = search(partial(run_owner, capped), rng, candidates=CANDIDATES, known=known)
         known.append(best)
-        cases = (replace(capped, rule=RewardRule.LINEAR), PASSIVE), (capped, PASSIVE), (capped, best)
+        cases = (capped.to_earlier_market(RewardRule.LINEAR), PASSIVE), (capped, PASSIVE), (capped, best)
         costs = [-measure(partial(run_owner, project), genes).mean() for project, genes in cases]
         pay = -measure(partial(run_owner, capped, counts_fees=False), best).mean()
         yield f"{noise:.0%}", *(f"{amount:.3f}" for amount in (*costs, pay))
 
 
-def run_contributor(project: Project, skill: float, genes: Array, rng: np.random.Generator) -> tuple[float, Simulation]:
-    simulation = play(genes, project, rng, skill=skill, is_owner=False)
-    return (simulation.paid - simulation.spent) / REWARD, simulation
+def run_contributor(
+    project: Project, attack: Attack, genes: Array, rng: np.random.Generator
+) -> tuple[float, Simulation]:
+    simulation = play(genes, project, rng, skill=attack.skill, is_owner=False, sold=attack.sold)
+    return simulation.profit, simulation
 
 
 def run_owner(
@@ -99,9 +132,14 @@ def measure(run: Run, genes: Array) -> Array:
     return np.array([run(genes, rng)[0] for _ in range(RUNS)])
 
 
+def format_profit(run: Run, genes: Array) -> str:
+    profits = measure(run, genes)
+    return f"{profits.mean():.3f} ± {stats.sem(profits):.3f}"
+
+
 def compare_honest_pay(capped: Project, steps: int) -> str:
     """Let honest models cover nine tenths of the way under both rules, with the same tests."""
-    linear = replace(capped, rule=RewardRule.LINEAR)
+    linear = capped.to_earlier_market(RewardRule.LINEAR)
     linear_pay = capped_pay = 0.0
     wins = misses = 0
     for seed in range(RUNS):

@@ -1,6 +1,6 @@
 """The terms of a simulated project, as creation derives them."""
 
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import cached_property
 from math import asinh, sinh
 from typing import Final
@@ -31,6 +31,7 @@ class Project:
     rounds: int
     prices: Prices
     rule: RewardRule = RewardRule.CAPPED
+    is_cumulative: bool = True  # false on the markets before 0.13.0
 
     @cached_property
     def schedule(self) -> RewardSchedule:
@@ -42,12 +43,16 @@ class Project:
 
     @cached_property
     def tests(self) -> Array:
-        """The rounds' losses of two models with a true mean of 1, indexed by test, model and round."""
+        """The rounds' losses of three models with a true mean of 1, indexed by test, model and round."""
         return np.stack(self.family(np.random.default_rng(0), (TESTS, self.rounds), 1), axis=1)
 
     @property
     def noise(self) -> float:
         return compute_noise(self.tests[:, 0].mean(axis=1), self.goal)
+
+    def to_earlier_market(self, rule: RewardRule = RewardRule.CAPPED) -> Project:
+        """Return the same project without the cumulative reward."""
+        return replace(self, rule=rule, is_cumulative=False)
 
     def to_loss(self, progress: float) -> float:
         return self.goal * sinh(asinh(1) + (1 - progress) * self.way)

@@ -6,6 +6,7 @@ from typing import Final, NamedTuple
 import numpy as np
 
 from benchmarks.market.project import GAS, POOL, REWARD, TESTS, Project
+from zarathustra.core.cumulative_gain import PaidProgress, compute_cumulative_gain, count_deciding_batches
 from zarathustra.core.rewards import Ledger, compute_reward, compute_unpaid
 from zarathustra.core.statistics.worst_half import MICRO
 from zarathustra.scoring.owner_code.arrays import Array
@@ -13,6 +14,7 @@ from zarathustra.scoring.owner_code.arrays import Array
 ROUNDS: Final = 32
 PUBLICATION_GAS: Final = 3 * GAS
 HALF: Final = ROUNDS // 2
+BASELINE_BATCHES: Final = count_deciding_batches(ROUNDS)
 FIRST_WEIGHTS: Final = np.array([[1.0, 0.0], [0.0, -1.0], [1.0, -1.0]])
 GAIN_SIGNS: Final = np.array([1.0, -1.0])
 
@@ -37,17 +39,26 @@ class Simulation:
     def __init__(self, project: Project, rng: np.random.Generator, baseline: Model, *, publications: int = 1) -> None:
         """Publish the baseline, and keep the publication in which it scores highest."""
         self.project = project
-        self.champion = baseline
-        self.paid = self.wins = self.capped_misses = 0
+        self.champion = self._baseline = baseline
+        self.paid = self.wins = self.capped_misses = self._others_profit = 0
         self.spent = (publications - 1) * (project.prices.fee + PUBLICATION_GAS)
         self.most_failures = 0.0
         self._rng = rng
         self._pool = POOL
         self._budget = project.prices.budget - project.prices.fee
-        self._baseline_score = max(compute_score(losses) for losses, _ in self._sample_tests(baseline, publications))
+        self._baseline_score = max(compute_score(test[0]) for test in self._sample_tests(baseline, publications))
+
+    @property
+    def profit(self) -> float:
+        """The current player's rewards less its fees and gas, in ETH."""
+        return (self.paid - self.spent - self._others_profit) / REWARD
 
     def top_up(self) -> None:
         self._pool, self._budget = POOL, self.project.prices.budget
+
+    def forget_income(self) -> None:
+        """Start another player's account: the rewards and costs so far were somebody else's."""
+        self._others_profit = self.paid - self.spent
 
     def submit(self, challenger: Model, *, tries: int = 1, min_reward: float = 0) -> bool:
         """Submit a model until it wins, and return whether it has.
@@ -68,12 +79,20 @@ class Simulation:
         return False
 
     def _price(self, test: Array) -> int:
-        schedule, gain = self.project.schedule, estimate_proven_gain(test)
+        schedule, gain = self.project.schedule, self._certify(test)
         unpaid = compute_unpaid(schedule, Ledger(self._baseline_score, self.paid), compute_score(test[1]))
         reward = compute_reward(schedule, gain, unpaid=unpaid)
         if gain >= schedule.min_gain and not reward:
             self.capped_misses += 1
         return reward
+
+    def _certify(self, test: Array) -> int:
+        gain, prices = estimate_proven_gain(test[:2]), self.project.prices
+        if not (self.project.is_cumulative and self.paid):
+            return gain
+        progress = PaidProgress.of(rewards_paid=self.paid, reward_rate=prices.rate, min_gain=prices.min_gain)
+        over_baseline = estimate_proven_gain(test[[2, 1]], BASELINE_BATCHES) if progress.is_win(gain) else 0
+        return compute_cumulative_gain(progress, over_champion=gain, over_baseline=over_baseline)
 
     def _crown(self, challenger: Model, reward: int) -> None:
         self.champion = challenger
@@ -84,13 +103,14 @@ class Simulation:
         self.most_failures = max(self.most_failures, challenger.failures)
 
     def _sample_tests(self, challenger: Model, count: int) -> Array:
-        """Return losses in units of the goal, indexed by test, model (the champion first) and round."""
-        project, models = self.project, (self.champion, challenger)
+        """Return losses in units of the goal, indexed by test, model (in the order of `Losses`) and round."""
+        project, models = self.project, (self.champion, challenger, self._baseline)
         tests: Array = project.tests[self._rng.integers(TESTS, size=count)]
-        shared_failures = min(model.failures for model in models)
-        shared_hits = self._sample_hits(shared_failures, count)
-        for index, model in enumerate(models):
-            hits = shared_hits + self._sample_hits(model.failures - shared_failures, count)
+        hits: Array | int = 0
+        sampled_failures = 0.0
+        for index, model in sorted(enumerate(models), key=lambda pair: pair[1].failures):
+            hits = hits + self._sample_hits(model.failures - sampled_failures, count)
+            sampled_failures = model.failures
             tests[:, index] = tests[:, index] * project.to_loss(model.progress) + hits * model.damage
         return tests / project.goal
 
@@ -102,7 +122,7 @@ def compute_score(losses: Array) -> int:
     return round(-MICRO * asinh(losses.sum() / ROUNDS))
 
 
-def estimate_proven_gain(test: Array) -> int:
+def estimate_proven_gain(test: Array, deciding: int = HALF) -> int:
     """Return the challenger's gain on its worst half, as the far slower `compute_proven_gain` does.
 
     From three starts, it moves to the half that is worst for the gain's tangent, until that finds nothing lower. A
@@ -110,8 +130,8 @@ def estimate_proven_gain(test: Array) -> int:
     """
     weights, lowest = FIRST_WEIGHTS, np.full(len(FIRST_WEIGHTS), np.inf)
     while True:
-        halves = (weights @ test).argsort()[:, :HALF]
-        means = test.T[halves].sum(axis=1) / HALF
+        halves = (weights @ test).argsort()[:, :deciding]
+        means = test.T[halves].sum(axis=1) / deciding
         gains = np.arcsinh(means) @ GAIN_SIGNS
         if (lowest - gains).max() < 1 / MICRO:
             return max(0, round(MICRO * float(gains.min())))

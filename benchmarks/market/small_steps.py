@@ -1,7 +1,7 @@
-"""Measures how much small honest steps are underpaid, and why the market does not top their rewards up.
+"""Measures what small honest steps earn, and what a seller gains by hiding a rare failure and selling its repair.
 
-The top-up would raise a win from its proven gain towards its measured gain. A seller can inflate a measured gain with a
-rare failure that it has hidden in the champion, and then retry with a price until an easy seed loosens the cap.
+Such a repair has a huge measured gain, and its seller can retry with a price until an easy seed loosens the cap. The
+cumulative reward must not pay for that.
 """
 
 from collections.abc import Iterator
@@ -13,17 +13,16 @@ import numpy as np
 from benchmarks.market import losses
 from benchmarks.market.incentives import FAMILIES, RUNS, Row, improve
 from benchmarks.market.project import REWARD, Project, create_project
-from benchmarks.market.simulation import ROUNDS, Model, Simulation, compute_score
+from benchmarks.market.simulation import ROUNDS, Model, Simulation
 from zarathustra.core.statistics.worst_half import MICRO
-from zarathustra.scoring.owner_code.arrays import Array
 
-MAX_TOP_UP: Final = REWARD // 10
 HONEST_CASES: Final = (  # the losses, and the goal's improvement over the baseline
     ("smooth", losses.sample_smooth, 0.999),
     ("smooth", losses.sample_smooth, 0.5),
     ("0/1", losses.sample_mistakes, 0.5),
     ("heavy-tailed", losses.sample_heavy_tailed, 0.5),
     ("own crashes", losses.sample_episodes, 0.5),
+    ("shared crashes", losses.sample_shared_crashes, 0.5),
     ("proportional", losses.sample_proportional, 0.1),
 )
 ATTACKS: Final = ((0.5, 0.02), (0.1, 0.02), (0.1, 0.1), (0.02, 0.05), (0.02, 0.1), (0.02, 0.25))  # goal, real progress
@@ -34,17 +33,6 @@ SELLING_TRIES: Final = 10
 SEARCH_RUNS: Final = 40
 
 
-class ToppedUp(Simulation):
-    """A project that pays a win's measured gain, as far as the progress since the baseline is unpaid."""
-
-    def _price(self, test: Array) -> int:
-        reward, rate = super()._price(test), self.project.prices.rate
-        champion, challenger = map(compute_score, test)
-        unpaid = rate * (challenger - self._baseline_score) - self.paid
-        topped_up = min(rate * (challenger - champion), unpaid, reward + MAX_TOP_UP, REWARD)
-        return max(reward, topped_up) if reward else 0
-
-
 class Repairs(NamedTuple):
     """A strategy that wins with a hidden failure and then sells its repair for `price`, `cycles` times."""
 
@@ -53,48 +41,47 @@ class Repairs(NamedTuple):
 
 
 def iter_honest_rows() -> Iterator[Row]:
-    """Honest pay in % of the price of the champion's true progress. In brackets, the pay with a top-up."""
+    """Honest pay in % of the price of the champion's true progress. In brackets, without the cumulative reward."""
     step_counts = (1, 3, 20)
     yield "losses", "goal", "noise", *(f"{steps} steps" for steps in step_counts)
     for name, family, improvement in HONEST_CASES:
         project = create_project(family, ROUNDS, improvement, np.random.default_rng(0))
-        shares = (
-            [measure_honest_pay(rule, project, steps) for rule in (Simulation, ToppedUp)] for steps in step_counts
-        )
-        cells = (f"{100 * proven:.0f} ({100 * topped_up:.0f})" for proven, topped_up in shares)
+        markets = project, project.to_earlier_market()
+        shares = ([measure_honest_pay(market, steps) for market in markets] for steps in step_counts)
+        cells = (f"{100 * cumulative:.0f} ({100 * earlier:.0f})" for cumulative, earlier in shares)
         yield name, f"{improvement:.1%}", f"{project.noise:.1%}", *cells
 
 
 def iter_attack_rows() -> Iterator[Row]:
     """The mean profit of the best way to sell repairs, as a multiple of the seller's real progress."""
-    yield "goal", "noise", "real progress", "CAPPED", "with a top-up"
+    yield "goal", "noise", "real progress", "cumulative", "without"
     for improvement, skill in ATTACKS:
         project = create_project(FAMILIES["proportional"], ROUNDS, improvement, np.random.default_rng(0))
-        profits = (find_best_profit(rule, project, skill) for rule in (Simulation, ToppedUp))
+        profits = (find_best_profit(market, skill) for market in (project, project.to_earlier_market()))
         yield f"{improvement:.0%}", f"{project.noise:.1%}", skill, *(f"{profit / skill:.2f}" for profit in profits)
 
 
-def measure_honest_pay(rule: type[Simulation], project: Project, steps: int, runs: int = RUNS) -> float:
+def measure_honest_pay(project: Project, steps: int, runs: int = RUNS) -> float:
     """Return the pay for nine tenths of the way in equal steps, as a share of the last champion's progress."""
-    simulations = [rule(project, np.random.default_rng(seed), Model()) for seed in range(runs)]
+    simulations = [Simulation(project, np.random.default_rng(seed), Model()) for seed in range(runs)]
     pay = sum(improve(simulation, 0.9, steps) for simulation in simulations)
     return pay / sum(simulation.champion.progress for simulation in simulations)
 
 
-def find_best_profit(rule: type[Simulation], project: Project, skill: float) -> float:
+def find_best_profit(project: Project, skill: float) -> float:
     """Search a grid of prices and cycles, and measure the best strategy on other seeds. Zero cycles are honest."""
     prices = (0, skill / 2, skill + 0.02, 0.05, 0.09)
     most_cycles = min(3, int(skill / (2 * _compute_smallest_step(project))))
     grid = [Repairs(0, 0), *(Repairs(price, cycles) for price, cycles in product(prices, range(1, most_cycles + 1)))]
-    best = max(grid, key=lambda strategy: measure_profit(rule, project, skill, strategy, range(SEARCH_RUNS)))
-    return measure_profit(rule, project, skill, best, range(SEARCH_RUNS, SEARCH_RUNS + 2 * RUNS))
+    best = max(grid, key=lambda strategy: measure_profit(project, skill, strategy, range(SEARCH_RUNS)))
+    return measure_profit(project, skill, best, range(SEARCH_RUNS, SEARCH_RUNS + 2 * RUNS))
 
 
-def measure_profit(rule: type[Simulation], project: Project, skill: float, strategy: Repairs, seeds: range) -> float:
-    simulations = [rule(project, np.random.default_rng(seed), Model()) for seed in seeds]
+def measure_profit(project: Project, skill: float, strategy: Repairs, seeds: range) -> float:
+    simulations = [Simulation(project, np.random.default_rng(seed), Model()) for seed in seeds]
     for simulation in simulations:
         _sell_repairs(simulation, skill, strategy)
-    return sum(simulation.paid - simulation.spent for simulation in simulations) / len(seeds) / REWARD
+    return sum(simulation.profit for simulation in simulations) / len(seeds)
 
 
 def _sell_repairs(simulation: Simulation, skill: float, strategy: Repairs) -> None:

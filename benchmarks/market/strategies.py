@@ -19,6 +19,7 @@ GENES: Final = (4, 9)  # a row for the whole strategy, and one for each phase
 PASSIVE: Final = np.zeros(GENES)
 HONEST_SALE: Final = np.zeros(GENES)
 HONEST_SALE[1, 0] = 0.2  # one submission of the best real model
+HONEST_TRIES: Final = 100
 MAX_FAILURES: Final = 8 * ROUNDS  # beyond this, they are just part of the ordinary loss
 
 
@@ -51,16 +52,24 @@ class Phase:
         return Model(progress, min(MAX_FAILURES, failures + self.new_failures), damage)
 
 
-def play(genes: Array, project: Project, rng: np.random.Generator, *, skill: float, is_owner: bool) -> Simulation:
-    """Publish a project, and follow a strategy. `skill` is the progress of the player's best real model."""
+def play(
+    genes: Array, project: Project, rng: np.random.Generator, *, skill: float, is_owner: bool, sold: float = 0
+) -> Simulation:
+    """Publish a project, and follow a strategy.
+
+    An honest seller first sells the progress `sold`, to which the player's best real model adds `skill`.
+    """
     (cycles, failures, damage, publications, *_), *phases = genes.tolist()
     if is_owner:
         baseline = Model(0, scale(failures, 0.1, 40, off=0.3), scale_damage(damage))
         simulation = Simulation(project, rng, baseline, publications=round(scale(publications, 1, 20)))
     else:
         simulation = Simulation(project, rng, Model())
+    if sold:
+        simulation.submit(Model(sold), tries=HONEST_TRIES)
+        simulation.forget_income()
     for phase in list(map(decode_phase, phases)) * max(1, round(scale(cycles, 1, 8, off=0.6))):
-        phase.play(simulation, skill)
+        phase.play(simulation, sold + skill)
     return simulation
 
 

@@ -46,14 +46,14 @@ def iter_rows() -> Iterator[tuple[object, ...]]:
         yield name, rounds, f"{improvement:.1%}", *measure_verdicts(project, rng)
 
     project = create_project(losses.sample_smooth, 32, 0.999, rng)
-    old, new = losses.sample_smooth(rng, (TASKS, project.rounds), 0.5)
+    old, new, _ = losses.sample_smooth(rng, (TASKS, project.rounds), 0.5)
     first, tenth = settle(project, old, new), settle(project, old / 512, new / 512)
     yield (f"The tenth halving of a smooth loss earns {tenth.profit / first.profit:.0%} as much as the first.",)
 
 
 def measure_verdicts(project: Project, rng: np.random.Generator) -> list[str]:
-    pairs = {mean: project.family(rng, (TASKS, project.rounds), mean) for mean in (2, 1.05, 0.98, 0.9, 0.5)}
-    pairs[1] = project.family(rng, (RARE_TASKS, project.rounds), 1)
+    pairs = {mean: project.family(rng, (TASKS, project.rounds), mean)[:2] for mean in (2, 1.05, 0.98, 0.9, 0.5)}
+    pairs[1] = project.family(rng, (RARE_TASKS, project.rounds), 1)[:2]
     found = {mean: settle(project, *pair) for mean, pair in pairs.items()}
     peer = {
         mean: np.mean(stats.ttest_rel(*pair, axis=1, alternative="greater").pvalue < 1e-3)

@@ -52,7 +52,7 @@ def _falsify(truth: Assessment, task: Task, seed: Seed) -> Assessment:
     """Return the assessment with a perfect challenger score in every round. The result is self-consistent but false."""
     report = json.loads(truth.report)
     is_sealed = report["format"] == SEALED_FORMAT
-    rounds = [truth.scores.champion_score] * task.input.rounds if is_sealed else report["championRounds"]
+    rounds = report.get("championRounds", [truth.scores.champion_score] * task.input.rounds)
     champion = tuple(map(Micro, rounds))
     challenger = (PERFECT_SCORE,) * len(champion)
     has_goal = report["bound"] == WORST_HALF

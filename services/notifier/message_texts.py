@@ -13,11 +13,11 @@ from zarathustra.core.competition import Ending, Phase
 from zarathustra.core.events import Fact
 from zarathustra.core.formatting.amounts import ETH, Token, format_score
 from zarathustra.core.formatting.dates import format_date
-from zarathustra.core.formatting.explanations import explain_outcome, explain_refused_win
+from zarathustra.core.formatting.explanations import explain_outcome, explain_refused_win, explain_returned
 from zarathustra.core.messages import Message
 from zarathustra.core.outcomes import SCORED, Outcome
 from zarathustra.core.reasons import Reason
-from zarathustra.core.types import Address, Micro, Wei
+from zarathustra.core.types import ZERO_ADDRESS, Address, Micro, Wei
 from zarathustra.formats.gain_texts import explain_miss, name_distance
 from zarathustra.formats.measures import Measure
 
@@ -56,6 +56,7 @@ WORDS: Final[Mapping[type[Fact | Message], str]] = MappingProxyType(
         events.SubmissionCommitted: "{place} is committed.",
         events.SubmissionRevealed: "{place} is revealed.",
         events.SubmissionOffered: "{place} is offered at a price of {price}. Only operators can read it until it wins.",
+        events.SubmissionReturned: "{place} is overtaken. {meaning}",
         events.SubmissionReopened: "{place} has no verdict yet and gets another task. {meaning}",
         events.SubmissionExtended: "{place}: further tasks were prepaid: {tasks}.",
         events.SubmissionSettled: "{place} is settled: {outcome}. {meaning}",
@@ -201,8 +202,12 @@ def describe(
     meaning = _explain_event(fact, token, subject.payee)
     if isinstance(fact, events.SubmissionSettled):
         meaning = _explain_verdict(fact, subject, measure, token)
+    if isinstance(fact, events.SubmissionReturned):
+        meaning = _explain_return(fact, subject, token or Token(ZERO_ADDRESS))
     if isinstance(fact, events.ModelImproved) and measure:
-        meaning = f", better by at least {measure.format_gain(fact.gain_lower_bound)} in {name_distance(measure)}"
+        # With a goal, the gain may be cumulative, and is then not one over the previous champion.
+        claim = "better by at least" if measure.goal is None else "and is paid for a gain of"
+        meaning = f", {claim} {measure.format_gain(fact.gain_lower_bound)} in {name_distance(measure)}"
     if subject.is_graded_by_host and isinstance(fact, events.CheckEnded) and fact.release_until:
         meaning = "has failed: operators could not download the files. The host's grades do not depend on it."
     text = template.format(place=_describe_subject(subject), meaning=meaning, **values).strip()
@@ -253,6 +258,10 @@ def _explain_event(fact: Fact | Message | Reminder, token: Token | None, payee: 
             return PERIODS.get(fact.phase, "the current period")
         case _:
             return _explain_owners_duty(fact, token)
+
+
+def _explain_return(fact: events.SubmissionReturned, subject: Subject, token: Token) -> str:
+    return explain_returned(fact, token, is_plain=subject.price is None)
 
 
 def _explain_verdict(

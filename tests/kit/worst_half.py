@@ -18,8 +18,11 @@ def to_scores(losses: ArrayLike) -> Any:
     return np.rint(-1e6 * np.arcsinh(losses)).astype(int).tolist()
 
 
-def conclude_rounds(champion: Sequence[Micro], challenger: Sequence[Micro]) -> Conclusion:
+def conclude_rounds(champion: Sequence[Micro], challenger: Sequence[Micro], **options: Any) -> Conclusion:
+    return conclude(build_result(champion, challenger), task_id=TaskId(bytes(32)), input_hash=bytes(32), **options)
+
+
+def build_result(champion: Sequence[Micro], challenger: Sequence[Micro]) -> EvaluateResult:
     runs = [ModelRun(tuple(scores), None) for scores in (champion, challenger)]
     gain = compute_gain(*runs, k=1, alpha_ppm=Ppm(1), is_worst_half=True)
-    result = EvaluateResult(Code.VALID, None, tuple(champion), tuple(challenger), gain, "float32")
-    return conclude(result, task_id=TaskId(bytes(32)), input_hash=bytes(32))
+    return EvaluateResult(Code.VALID, None, tuple(champion), tuple(challenger), gain, "float32")

@@ -455,7 +455,7 @@ def build_metadata() -> Schema:
 
 
 def build_report() -> Schema:
-    """Build the JSON Schema of `report/1` to `report/3`."""
+    """Build the JSON Schema of `report/1` to `report/4`."""
     score = _whole(-MAX_SCORE_MICRO, MAX_SCORE_MICRO)
     rounds = {"type": "array", "items": {"type": "integer"}}
     whole_rounds = rounds | {"minItems": MIN_ROUNDS}
@@ -463,9 +463,10 @@ def build_report() -> Schema:
         "report/1",
         "One evaluation, as its performer publishes it. Scores are in 10⁻⁶; the bytes are canonical JSON. With the "
         "bound `worst-half`, the format is `report/2`, and a score is that of the rounds' mean loss. If either "
-        "model is sealed, the format is `report/3`, which has no rounds, `confidenceBound` or `detail`.",
+        "model is sealed, the format is `report/3`, which has no rounds, `confidenceBound` or `detail`. Otherwise, if "
+        "the baseline was scored for the cumulative reward, it is `report/4`, with `packedRounds` for the two lists.",
         {
-            "format": {"enum": [report.FORMAT, report.WORST_HALF_FORMAT, report.SEALED_FORMAT]},
+            "format": {"enum": list(report.REQUIRED_KEYS)},
             "taskId": _hex(32) | {"description": "the task"},
             "inputHash": _hex(32) | {"description": "what was evaluated: artefacts, seed and rounds"},
             "code": {
@@ -483,6 +484,12 @@ def build_report() -> Schema:
             report.CONFIDENCE_BOUND: {"type": "integer", "description": "the lower confidence bound of a `plain` gain"},
             "championRounds": rounds | {"description": "its score in each round"},
             "challengerRounds": rounds | {"description": "the same for the challenger; empty unless VALID"},
+            report.PACKED_ROUNDS: {
+                "type": "string",
+                "description": "the champion's, challenger's and baseline's rounds: big-endian int32 in base64",
+            },
+            "paidGain": {"type": "integer", "description": "the gain that earlier rewards bought, only in `report/4`"},
+            "minGain": {"type": "integer", "description": "the gain that a win needs, only in `report/4`"},
             "engine": {"type": "string", "description": "the engine that computed the scores"},
             "detail": {"type": "string", "description": "the error message of the owner's evaluator"},
         },
@@ -490,9 +497,11 @@ def build_report() -> Schema:
     )
     valid = {"championRounds": whole_rounds, "challengerRounds": whole_rounds, "reason": {"const": ""}}
     is_valid = {"properties": {"code": {"const": Code.VALID.value}}}
-    is_sealed = {"properties": {"format": {"const": report.SEALED_FORMAT}}}
-    has_rounds = {"if": is_sealed, "else": {"required": list(report.ROUND_KEYS)}}
-    return {**schema, "if": is_valid, "then": {"properties": valid}, "allOf": [has_rounds]}
+    lacks_lists = {"properties": {"format": {"enum": [report.SEALED_FORMAT, report.CUMULATIVE_FORMAT]}}}
+    has_rounds = {"if": lacks_lists, "else": {"required": list(report.ROUND_KEYS)}}
+    is_cumulative = {"properties": {"format": {"const": report.CUMULATIVE_FORMAT}}}
+    has_baseline = {"if": is_cumulative, "then": {"required": list(report.CUMULATIVE_KEYS)}}
+    return {**schema, "if": is_valid, "then": {"properties": valid}, "allOf": [has_rounds, has_baseline]}
 
 
 def build_receipt() -> Schema:
@@ -573,8 +582,14 @@ def build_sealed_ticket() -> Schema:
             "operator_set": {"type": "integer", "minimum": 0, "description": "the set that the file is sealed for"},
             "recipients": recipients | {"description": "the public keys of that set's operators, in the file's order"},
             "price": {"type": "string", "pattern": "^[0-9]{1,29}$", "description": "the lowest reward, in wei"},
+            "paid_limit": {
+                "type": "string",
+                "pattern": "^[0-9]{1,29}$",
+                "description": "the offer is returned unscored once the project has paid more than this, in wei",
+            },
             "is_price_stated": {"type": "boolean", "description": "false if a later dry run may change the price"},
         },
+        [*build_ticket()["required"], "model_cid", "key", "operator_set", "recipients", "price", "is_price_stated"],
         is_open=True,
     )
 

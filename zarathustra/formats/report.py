@@ -4,10 +4,18 @@ Performers and attesters both call `conclude`, so they derive scores from rounds
 JSON, so equal evaluations by the same release produce the same bytes and CID.
 """
 
+import base64
 import json
 import re
-from dataclasses import dataclass
+import struct
+from collections.abc import Sequence
+from dataclasses import dataclass, replace
 
+from zarathustra.core.cumulative_gain import (
+    BaselineRun,
+    PaidProgress,
+    compute_cumulative_scores,
+)
 from zarathustra.core.errors import Invalid, Unknown
 from zarathustra.core.outcomes import Code
 from zarathustra.core.promotion import MIN_ROUNDS, Gain, Scores, jackknife_lower_bound, mean_score
@@ -26,6 +34,7 @@ from zarathustra.wire.evaluator import EvaluateResult
 FORMAT = "report/1"
 WORST_HALF_FORMAT = "report/2"  # its scores are not the means of its rounds, so earlier releases must abstain
 SEALED_FORMAT = "report/3"  # without rounds and `detail`, into which an evaluator could write a secret model
+CUMULATIVE_FORMAT = "report/4"  # with the baseline's rounds; all are in base64, because three lists would not fit
 ZERO = Micro(0)
 JACKKNIFE, LIMITED, APPROXIMATE, ROBUST, PLAIN = BOUNDS = ("jackknife", "limited", "approximate", "robust", "plain")
 WORST_HALF = "worst-half"
@@ -38,6 +47,15 @@ SEALED_KEYS = (
 )  # fmt: skip
 ROUND_KEYS = ("championRounds", "challengerRounds")
 REPORT_KEYS = (*SEALED_KEYS, *ROUND_KEYS)
+PACKED_ROUNDS = "packedRounds"  # the champion's, then the challenger's, then the baseline's
+CUMULATIVE_KEYS = (*SEALED_KEYS, PACKED_ROUNDS, "paidGain", "minGain")
+REQUIRED_KEYS = {
+    FORMAT: REPORT_KEYS,
+    WORST_HALF_FORMAT: REPORT_KEYS,
+    SEALED_FORMAT: SEALED_KEYS,
+    CUMULATIVE_FORMAT: CUMULATIVE_KEYS,
+}
+_PACKED_SCORE = struct.Struct(">i")
 
 
 @dataclass(frozen=True)
@@ -53,11 +71,18 @@ def unavailable_result() -> EvaluateResult:
     return EvaluateResult(Code.UNAVAILABLE, Reason.UNAVAILABLE, (), ())
 
 
-def conclude(result: EvaluateResult, *, task_id: TaskId, input_hash: bytes, is_sealed: bool = False) -> Conclusion:
+def conclude(
+    result: EvaluateResult,
+    *,
+    task_id: TaskId,
+    input_hash: bytes,
+    is_sealed: bool = False,
+    baseline: BaselineRun | None = None,
+) -> Conclusion:
     """Compute the scores to sign and the report to publish. `is_sealed` says that either model was offered sealed."""
     validate_length("task_id", task_id, 32)
     validate_length("input_hash", input_hash, 32)
-    scores = compute_scores(result)
+    scores = compute_scores(result, baseline)
     document = {
         "format": _get_format(get_bound_label(result.gain)),
         "taskId": "0x" + task_id.hex(),
@@ -76,16 +101,18 @@ def conclude(result: EvaluateResult, *, task_id: TaskId, input_hash: bytes, is_s
         document[CONFIDENCE_BOUND] = scores.confidence_bound
     if result.detail:
         document["detail"] = result.detail
+    if baseline is not None:
+        document = {key: document[key] for key in SEALED_KEYS} | _build_cumulative_fields(result, baseline)
     if is_sealed:
         document = {key: document[key] for key in SEALED_KEYS} | {"format": SEALED_FORMAT}
     return Conclusion(scores, _encode(document))
 
 
-def compute_scores(result: EvaluateResult) -> Scores:
+def compute_scores(result: EvaluateResult, baseline: BaselineRun | None = None) -> Scores:
     """Return the champion's and challenger's mean scores, with the confidence bound of the challenger's improvement.
 
     If the result code is not VALID, all numbers are zero, so operators only need to agree on that code. Raises
-    Invalid(BAD_SCORE) if too few rounds were scored.
+    Invalid(BAD_SCORE) if too few rounds were scored. With `baseline`, the bound is that of the cumulative reward.
     """
     if result.gain is None:
         return Scores(result.code, ZERO, ZERO, ZERO)
@@ -93,7 +120,7 @@ def compute_scores(result: EvaluateResult) -> Scores:
         raise Invalid(Reason.BAD_SCORE, "too few rounds", rounds=len(result.champion_rounds))
     rounds = result.champion_rounds, result.challenger_rounds
     average = pool_scores if result.gain.is_worst_half else mean_score
-    return Scores(
+    scores = Scores(
         code=Code.VALID,
         champion_score=average(result.champion_rounds),
         challenger_score=average(result.challenger_rounds),
@@ -101,6 +128,7 @@ def compute_scores(result: EvaluateResult) -> Scores:
         other_bound=result.gain.other_bound,
         confidence_bound=jackknife_lower_bound(*rounds) if result.gain.is_plain else None,
     )
+    return compute_cumulative_scores(scores, result.challenger_rounds, baseline) if baseline else scores
 
 
 def get_bound_label(gain: Gain | None) -> str:
@@ -131,9 +159,9 @@ def check_report(report: bytes, evaluation: Evaluation) -> None:
     document = _parse(report)
     _require(_encode(document) == report, "report is not canonical")
 
-    is_sealed = document["format"] == SEALED_FORMAT
+    is_sealed, has_baseline = document["format"] == SEALED_FORMAT, document["format"] == CUMULATIVE_FORMAT
     expected = {
-        "format": SEALED_FORMAT if is_sealed else _get_format(document["bound"]),
+        "format": SEALED_FORMAT if is_sealed else _get_format(document["bound"], has_baseline=has_baseline),
         "taskId": "0x" + evaluation.task_id.hex(),
         "inputHash": "0x" + evaluation.input_hash.hex(),
         "code": int(evaluation.code),
@@ -146,7 +174,10 @@ def check_report(report: bytes, evaluation: Evaluation) -> None:
     _require((document["reason"] == "") == (evaluation.code == Code.VALID), "report's reason and code differ")
     _require((document["bound"] != "") == (evaluation.code == Code.VALID), "report's bound and code differ")
     if is_sealed:
-        _require(document.keys().isdisjoint((*ROUND_KEYS, "detail")), "a sealed model's report has rounds or a detail")
+        _require(
+            document.keys().isdisjoint((*ROUND_KEYS, PACKED_ROUNDS, "detail")),
+            "a sealed model's report has rounds or a detail",
+        )
     elif document["bound"] == WORST_HALF:
         _check_worst_half(document, evaluation)
     elif evaluation.code == Code.VALID:
@@ -205,8 +236,7 @@ def find_standard_error(report: bytes) -> Micro | None:
     document = _parse(report)
     if document["bound"] != WORST_HALF or document["format"] == SEALED_FORMAT:
         return None
-    rounds = _parse_rounds(document["challengerRounds"])
-    _require(max(map(abs, rounds)) <= MAX_SCORE_MICRO, "report's rounds are out of range")
+    rounds = _read_rounds(document)[1]
     return compute_standard_error(rounds, len(rounds))
 
 
@@ -222,28 +252,73 @@ def _parse(report: bytes) -> dict[str, object]:
     try:
         document = parse_object(report, max_bytes=MAX_REPORT_BYTES)
         name = str(document.get("format"))
-        if name in (FORMAT, WORST_HALF_FORMAT, SEALED_FORMAT) or not _ANY_FORMAT.fullmatch(name):
-            required = SEALED_KEYS if name == SEALED_FORMAT else REPORT_KEYS
-            validate_keys(document, "report", required=required, optional=document)
+        if name in REQUIRED_KEYS or not _ANY_FORMAT.fullmatch(name):
+            validate_keys(document, "report", required=REQUIRED_KEYS.get(name, REPORT_KEYS), optional=document)
             return document
     except Invalid as error:
         raise Invalid(Reason.REPORT_MISMATCH, "parse report", cause=error.message) from error
     raise Unknown(Reason.BAD_FORMAT, "the report is in the format of a later release", format=name[:64])
 
 
-def _get_format(bound: object) -> str:
-    return WORST_HALF_FORMAT if bound == WORST_HALF else FORMAT
+def _get_format(bound: object, *, has_baseline: bool = False) -> str:
+    if bound != WORST_HALF:
+        return FORMAT
+    return CUMULATIVE_FORMAT if has_baseline else WORST_HALF_FORMAT
+
+
+def _build_cumulative_fields(result: EvaluateResult, baseline: BaselineRun) -> dict[str, object]:
+    return {
+        "format": CUMULATIVE_FORMAT,
+        PACKED_ROUNDS: _pack_rounds((*result.champion_rounds, *result.challenger_rounds, *baseline.rounds)),
+        "paidGain": baseline.progress.paid_gain,
+        "minGain": baseline.progress.min_gain,
+    }
 
 
 def _check_worst_half(document: dict[str, object], evaluation: Evaluation) -> None:
-    champion, challenger = _parse_rounds(document["championRounds"]), _parse_rounds(document["challengerRounds"])
+    champion, challenger, *baseline = _read_rounds(document)
     _require(len(champion) == len(challenger), "report's rounds are not paired")
     _require(len(champion) in ROUND_COUNTS, "report's rounds do not form batches")
-    _require(max(map(abs, champion + challenger)) <= MAX_SCORE_MICRO, "report's rounds are out of range")
     for rounds, score in (champion, evaluation.champion_score), (challenger, evaluation.challenger_score):
         _require(pool_scores(rounds) == score, "report's rounds have a different mean")
-    bound = compute_certified_bound(champion, challenger)
-    _require(bound == evaluation.gain_lower_bound, "report's bound does not follow from its rounds")
+    scores = replace(Scores.of(evaluation), gain_lower_bound=compute_certified_bound(champion, challenger))
+    if baseline:
+        scores = compute_cumulative_scores(
+            scores, challenger, BaselineRun(tuple(baseline[0]), _read_progress(document))
+        )
+    _require(scores.gain_lower_bound == evaluation.gain_lower_bound, "report's bound does not follow from its rounds")
+
+
+def _read_progress(document: dict[str, object]) -> PaidProgress:
+    paid_gain, min_gain = document["paidGain"], document["minGain"]
+    if type(paid_gain) is not int or type(min_gain) is not int or min(paid_gain, min_gain) < 1:
+        raise Invalid(Reason.REPORT_MISMATCH, "report's paid and minimum gains are not positive integers")
+    return PaidProgress(paid_gain, min_gain)
+
+
+def _read_rounds(document: dict[str, object]) -> list[list[Micro]]:
+    """Return the round scores in a project with a goal: the champion's, the challenger's, and any of the baseline."""
+    if document["format"] == CUMULATIVE_FORMAT:
+        packed = _unpack_rounds(document[PACKED_ROUNDS])
+        count, surplus = divmod(len(packed), 3)
+        _require(not surplus, "report's rounds are not paired")
+        models = [_parse_rounds(packed[model * count : (model + 1) * count]) for model in range(3)]
+    else:
+        models = [_parse_rounds(document[key]) for key in ROUND_KEYS]
+    is_in_range = all(abs(score) <= MAX_SCORE_MICRO for rounds in models for score in rounds)
+    _require(is_in_range, "report's rounds are out of range")
+    return models
+
+
+def _pack_rounds(rounds: Sequence[Micro]) -> str:
+    return base64.b64encode(b"".join(map(_PACKED_SCORE.pack, rounds))).decode("ascii")
+
+
+def _unpack_rounds(text: object) -> list[int]:
+    try:
+        return [score for (score,) in _PACKED_SCORE.iter_unpack(base64.b64decode(str(text), validate=True))]
+    except (ValueError, struct.error) as error:
+        raise Invalid(Reason.REPORT_MISMATCH, "report's rounds are not 32-bit integers in base64") from error
 
 
 def _check_rounds(rounds: object, mean: Micro) -> list[Micro]:

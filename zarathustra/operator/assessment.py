@@ -9,7 +9,7 @@ import asyncio
 import random
 from collections.abc import AsyncIterator, Awaitable, Callable, Container, Coroutine, Mapping
 from contextlib import AbstractAsyncContextManager, AsyncExitStack, asynccontextmanager, nullcontext
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from functools import partial
 from typing import Any, Final
 
@@ -23,6 +23,7 @@ from zarathustra.core.promotion import Scores
 from zarathustra.core.reasons import LASTING_REASONS, MACHINE_REASONS, LaterReason, Reason
 from zarathustra.core.task import Task
 from zarathustra.core.types import Cid, ProjectId, Seed
+from zarathustra.formats.baseline_runs import score_baseline
 from zarathustra.formats.evaluators.holdout import find_holdout, find_test_set_cid, find_test_set_limit  # noqa: TID251
 from zarathustra.formats.limits import MAX_ARCHITECTURE_BYTES, MAX_EVALUATOR_BYTES, MAX_PARAMETERS_BYTES
 from zarathustra.formats.named_file import find_named_cid
@@ -35,7 +36,7 @@ from zarathustra.formats.parameters import (
 )
 from zarathustra.formats.report import conclude, unavailable_result
 from zarathustra.formats.sealed_model import MAX_OVERHEAD_BYTES
-from zarathustra.formats.versions import JSON_FORMATS, KNOWN_FORMATS, find_format
+from zarathustra.formats.versions import JSON_FORMATS, KNOWN_FORMATS, find_format, has_goal
 from zarathustra.operator.evaluator_client import EvaluatorClient
 from zarathustra.operator.file_cache import FileCache
 from zarathustra.operator.priority import get_priority
@@ -61,7 +62,7 @@ TakeTurn = Callable[[], AbstractAsyncContextManager[None]]
 class Assessment:
     """An operator's result for a task: the scores, the reason if the code is not VALID, and the encoded report.
 
-    - `named_cids` are the base model and data set that the artefacts refer to.
+    - `named_cids` are the base model and data set that the artefacts refer to, and the baseline if a win needs it.
     - `is_reproducible` means that every honest machine gets this result: a JSON evaluator on a bit-exact engine.
     - `losses_digest` is the secret behind evaluation proofs. It is empty unless the result is exact and VALID.
     - `max_bytes` has the size limit that applied to each weights file, base model and data set.
@@ -158,10 +159,14 @@ class Assessor:
         key = input_hash(task.input_root, seed)
         if key in self._unfinished:
             raise Retry(self._unfinished[key], "this machine did not finish the evaluation before")
-        files = _TaskFiles(sealed=await self._sealed.find(task) if self._sealed else {})
+        files, baseline = _TaskFiles(sealed=await self._sealed.find(task) if self._sealed else {}), None
         try:
             files = await self._download_and_measure(task, files.sealed)
             result = await self._evaluate_task(task, seed, files, gives_up_on_challenger)
+            evaluate_baseline = partial(self._evaluate_baseline, task, seed, files)
+            baseline = await score_baseline(
+                result, task.input.rewards, evaluate_baseline, tolerance=task.input.tolerance
+            )
         except _EarlyResult as end:
             result = end.result
         except Retry as error:
@@ -171,14 +176,16 @@ class Assessor:
         if task.kind is TaskKind.CLAIM and result.code is Code.EVALUATOR_FAILED:
             # The same files passed the check, so the fault is not the entrant's, who would lose its bond.
             raise Retry(Reason.BAD_EVALUATOR, "the baseline fails on a test set that passed its check")
-        conclusion = conclude(result, task_id=task.task_id, input_hash=key, is_sealed=bool(files.sealed))
+        conclusion = conclude(
+            result, task_id=task.task_id, input_hash=key, is_sealed=bool(files.sealed), baseline=baseline
+        )
         # A worker's malformed response is CRASH.
         is_reproducible = files.is_reproducible and result.reason not in MACHINE_REASONS
         return Assessment(
             scores=conclusion.scores,
             reason=result.reason,
             report=conclusion.report,
-            named_cids=files.named_cids,
+            named_cids=(*files.named_cids, *filter(None, [files.baseline_cid])),
             is_reproducible=is_reproducible,
             losses_digest=result.losses_digest if is_reproducible else b"",
             max_bytes=files.list_limits(task),
@@ -197,7 +204,10 @@ class Assessor:
         max_data_bytes = min(find_test_set_limit(evaluator), max_test_set_bytes) if task.input.data else MAX_DATA_BYTES
         weights = _list_weights_limits(task, max_bytes, sealed)
         sizes = {cid: await self._download_to_node(cid, limit) for cid, limit in weights.items()}
-        for cid, most in ((base_cid, max_base_bytes), (data_cid, max_data_bytes)):
+        # Only a win needs the baseline. But without it nobody could win, so a miss must not cost a fee either.
+        rewards = task.input.rewards
+        baseline_cid = rewards.baseline_cid if rewards and rewards.rewards_paid and has_goal(evaluator) else None
+        for cid, most in ((base_cid, max_base_bytes), (data_cid, max_data_bytes), (baseline_cid, max_bytes)):
             if cid is not None:
                 sizes[cid] = self._named_files.get_size(cid) or await self._download_to_node(cid, most)
                 if isinstance(absence := sizes[cid], Retry):
@@ -205,7 +215,7 @@ class Assessor:
         sizes |= {task.input.architecture_cid: len(architecture), task.input.evaluator_cid: len(evaluator)}
         is_reproducible = has_exact_engine and find_format(evaluator) in JSON_FORMATS
         limits = max_bytes, max_base_bytes, max_data_bytes
-        return _TaskFiles(base_cid, data_cid, sizes, *limits, is_reproducible, sealed)
+        return _TaskFiles(base_cid, data_cid, sizes, *limits, is_reproducible, sealed, baseline_cid)
 
     async def _fetch_architecture_and_evaluator(self, task: Task) -> tuple[bytes, bytes]:
         fetch = self._artefacts.fetch
@@ -232,6 +242,14 @@ class Assessor:
                     if error.reason is not Reason.NOT_FOUND:
                         raise
             return await self._evaluate_in_turn(self._evaluate, await load(omitted=()), take_turn)
+
+    async def _evaluate_baseline(self, task: Task, seed: Seed, files: "_TaskFiles", cid: Cid) -> EvaluateResult:
+        """Score the baseline against itself, as the project's first task did, but on this task's seed."""
+        first_task = replace(task, input=replace(task.input, champion_cid=cid, challenger_cid=cid, k=0))
+        try:
+            return await self._evaluate_task(first_task, seed, replace(files, sealed={}), gives_up=False)
+        except _EarlyResult as end:
+            return end.result
 
     def _name_in_cache(self, large_files: Mapping[str, Cid], files: "_TaskFiles") -> dict[str, Cid]:
         """Return the CIDs under which the evaluator service may have these files. It sees only plain models."""
@@ -276,6 +294,7 @@ class Assessor:
             k=task.k,
             alpha_ppm=task.input.alpha_ppm,
             formats=KNOWN_FORMATS,
+            entries=task.input.entries,
         )
 
     async def _evaluate_in_turn(
@@ -351,7 +370,7 @@ class _TaskFiles:
     """What is known about a task's files before they are loaded: their sizes, download errors and size limits.
 
     `base_cid` identifies the base model and `data_cid` the data set, if the task has them. `sealed` has the
-    sealed models by their field in a request.
+    sealed models by their field in a request. `baseline_cid` is set if a win would get the cumulative reward.
     """
 
     base_cid: Cid | None = None
@@ -362,6 +381,7 @@ class _TaskFiles:
     max_data_bytes: int = MAX_DATA_BYTES
     is_reproducible: bool = False
     sealed: Mapping[str, SealedFile] = field(default_factory=dict)
+    baseline_cid: Cid | None = None
 
     @property
     def named_cids(self) -> tuple[Cid, ...]:
@@ -391,7 +411,11 @@ class _TaskFiles:
     def list_limits(self, task: Task) -> dict[Cid, int]:
         """Return the size limit of each weights file, base model and data set."""
         weights = _list_weights_limits(task, self.max_bytes, self.sealed)
-        named = ((self.base_cid, self.max_base_bytes), (self.data_cid, self.max_data_bytes))
+        named = (
+            (self.base_cid, self.max_base_bytes),
+            (self.data_cid, self.max_data_bytes),
+            (self.baseline_cid, self.max_bytes),
+        )
         return weights | {cid: limit for cid, limit in named if cid is not None}
 
 

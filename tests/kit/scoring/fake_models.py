@@ -12,6 +12,7 @@ from zarathustra.core.promotion import ModelRun, compute_gain
 from zarathustra.core.reasons import Reason
 from zarathustra.core.sub_seeds import sub_seed
 from zarathustra.core.types import Cid, Micro
+from zarathustra.formats.versions import has_goal
 from zarathustra.operator.priority import get_priority
 from zarathustra.store.cid import BlockId, parse_cid
 from zarathustra.store.memory import MemoryStore
@@ -63,7 +64,13 @@ class ModelEvaluator:
         if challenger is None:
             return EvaluateResult(Code.INVALID, Reason.BAD_HEADER, champion, ())
         champion_run, challenger_run = ModelRun(champion, None), ModelRun(challenger, None)
-        gain = compute_gain(champion_run, challenger_run, k=request.k, alpha_ppm=request.alpha_ppm)
+        gain = compute_gain(
+            champion_run,
+            challenger_run,
+            k=request.k,
+            alpha_ppm=request.alpha_ppm,
+            is_worst_half=has_goal(request.evaluator),
+        )
         return EvaluateResult(Code.VALID, None, champion, challenger, gain, losses_digest=keccak(request.seed))
 
     def _score(self, model: bytes, request: EvaluateRequest) -> tuple[Micro, ...] | None:

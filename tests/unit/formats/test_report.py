@@ -130,7 +130,7 @@ def test_report_with_extra_fields_from_a_later_release_passes() -> None:
 
 def test_newer_report_format_is_unknown_rather_than_a_mismatch() -> None:
     with pytest.raises(Unknown, match=r"^bad_format:"):
-        check_report(b'{"format": "report/4"}', claimed(concluded(VALID)))
+        check_report(b'{"format": "report/5"}', claimed(concluded(VALID)))
 
 
 def edit(report: bytes, **changes: Any) -> bytes:

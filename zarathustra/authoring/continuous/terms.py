@@ -35,7 +35,8 @@ TERMS: Final = """\
 reward_rule = "capped"  # all rewards together are limited by the champion's progress since the baseline
 reward_rate = "{rate}"
 max_reward = "{reward}"
-pool = "{pool}"  # submissions stop once this is below max_reward; you get back what is not won
+# You deposit max_reward once, never pay more, and get back what is not won. Set `pool` to buy progress past the goal.
+# A market before contracts 0.13.0 needs a deposit of two rewards, and can pay both.
 min_gain = {min_gain:.6f}  # in the on-chain score; a smaller proven gain, worth under {min_reward}, earns nothing
 worse_tolerance = {worse_tolerance:.6f}  # a model that is provably worse by more than this is WORSE, not a near miss
 
@@ -64,7 +65,7 @@ class Offer:
 
     def compute_cost(self, work: int) -> Wei:
         """Return the fee that covers the operators' gas, and this much work for each model."""
-        return compute_fee(self.reward, work=work, min_fee=self.market.min_fee, gas=self.market.gas)
+        return compute_fee(self.reward, work=_add_baseline(work), min_fee=self.market.min_fee, gas=self.market.gas)
 
 
 async def fetch_offer(reward: str, duration: Deadline, network: Network | None, connect: OpenReader) -> Offer:
@@ -96,7 +97,6 @@ def write_terms(offer: Offer, measure: Measure, scores: Sequence[Micro], *, roun
         best=measure.format_score(end),
         rate=show(prices.rate),
         reward=show(reward),
-        pool=show(2 * reward),
         min_gain=prices.min_gain / ONE,
         min_reward=show(prices.rate * prices.min_gain),
         worse_tolerance=prices.worse_tolerance / ONE,
@@ -106,7 +106,12 @@ def write_terms(offer: Offer, measure: Measure, scores: Sequence[Micro], *, roun
         rounds=rounds,
         tolerance=prices.tolerance / ONE,
         block_seconds=market.block_seconds,
-        attempt_blocks=count_blocks_for_work(work, market.block_seconds),
+        attempt_blocks=count_blocks_for_work(_add_baseline(work), market.block_seconds),
         reveal_blocks=min(MAX_REVEAL_BLOCKS, ceil(REVEAL_SECONDS / market.block_seconds)),
         duration=offer.duration,
     ).encode()
+
+
+def _add_baseline(work: int) -> int:
+    """Scale one model's work for rates that assume two models, because a win scores the baseline as a third."""
+    return work * 3 // 2

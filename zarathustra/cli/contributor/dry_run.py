@@ -18,7 +18,7 @@ from zarathustra.core.formatting.amounts import ETH, Token
 from zarathustra.core.outcomes import SCORED, Outcome
 from zarathustra.core.types import ProjectId, Wei
 from zarathustra.files.user_files import write_file
-from zarathustra.formats.gain_texts import describe_deciding_batches, format_proven_gain
+from zarathustra.formats.gain_texts import COUNTED_GAIN, CUMULATIVE_PAY, describe_deciding_batches, format_proven_gain
 from zarathustra.formats.measures import Measure
 from zarathustra.sdk.competitions.late_scores import try_and_place
 from zarathustra.sdk.competitions.prizes import fetch_prize_terms
@@ -135,7 +135,10 @@ def _describe_gain(trial: Trial, measure: Measure) -> dict[str, str]:
         low, high = map(measure.format_gain, (trial.gain_lower_bound, trial.gain_upper_bound))
         return {"gain between": f"{low} and {high}", "gain needed": needed}
     proven = format_proven_gain(measure, trial.gain_lower_bound, trial.champion_score)
-    return {"proven gain": f"{proven}, judged by {describe_deciding_batches(trial.rounds)}", "gain needed": needed}
+    rows = {"proven gain": f"{proven}, judged by {describe_deciding_batches(trial.rounds)}", "gain needed": needed}
+    if trial.cumulative_gain:
+        rows[COUNTED_GAIN] = f"{measure.format_gain(trial.cumulative_gain, trial.champion_score)}: {CUMULATIVE_PAY}"
+    return rows
 
 
 def _describe_reward(trial: Trial, token: Token) -> dict[str, str]:

@@ -43,7 +43,7 @@ from zarathustra.core.rewards import Ledger
 from zarathustra.core.timeline import Step, count_attempts_from_one
 from zarathustra.core.types import ProjectId, SubmissionIndex
 from zarathustra.formats.cap_texts import describe_cap
-from zarathustra.formats.gain_texts import describe_next_step, format_proven_gain
+from zarathustra.formats.gain_texts import COUNTED_GAIN, describe_next_step, format_proven_gain
 from zarathustra.formats.measures import Measure
 from zarathustra.sdk.competitions.entrant.entrant_warnings import fetch_weak_rules
 from zarathustra.sdk.competitions.entrant.registration import describe_entry_cost
@@ -235,7 +235,8 @@ def print_outcome(steps: Steps, progress: Progress, measure: Measure = UNKNOWN_M
     elif final.outcome in SCORED:
         steps.add("champion", measure.format_score(final.champion_score), champion_score=final.champion_score)
         steps.add("challenger", measure.format_score(final.challenger_score), challenger_score=final.challenger_score)
-        label = "gain" if measure.is_plain_gain else "proven gain"
+        bound_label = "proven gain" if measure.goal is None else COUNTED_GAIN
+        label = "gain" if measure.is_plain_gain else bound_label
         gain = format_signed_gain(measure, final.gain_lower_bound, final.champion_score)
         steps.add(label, gain, gain_lower_bound=final.gain_lower_bound)
     if progress.reward:
@@ -264,6 +265,7 @@ def _describe_result(progress: Progress, measure: Measure) -> dict[str, object]:
     lost = None if progress.lost_bond_wei is None else str(progress.lost_bond_wei)
     price = None if progress.price is None else str(progress.price)
     amounts = {"reward_wei": amount, "lost_bond_wei": lost, "price_wei": price}
+    amounts["worth_wei"] = None if progress.worth_wei is None else str(progress.worth_wei)
     return {**describe_verdict(progress.submission, measure), **amounts}
 
 

@@ -144,7 +144,7 @@ def show(network: Network, project_id: int, as_json: bool) -> None:
             )
         _echo_project(found, details | periods)
         click.echo()
-        names = ("#", "status", "outcome", "champion", "challenger", "gain at least")
+        names = ("#", "status", "outcome", "champion", "challenger", "counted gain")
         echo_table(names, [_describe_submission(one, measure) for one in found.submissions])
 
 
@@ -331,7 +331,7 @@ def _describe(found: Listing, details: Mapping[str, object]) -> dict[str, object
         return rows
     return {
         **rows,
-        "pool left": found.format_amount(project.pool_free),
+        "pool left": found.format_amount(project.remainder),
         "budget left": found.format_amount(project.budget_free),
         "bond / fee": f"{found.format_amount(params.bond)} / {found.format_amount(params.fee)}",
         "architecture": params.architecture_cid,
@@ -379,7 +379,7 @@ def _describe_public_data(measure: "Measure") -> str:
 
 def _describe_goal(found: Listing, measure: "Measure", *, can_pay: bool) -> dict[str, str]:
     from zarathustra.formats.cap_texts import describe_cap
-    from zarathustra.formats.gain_texts import describe_next_step  # loads numpy
+    from zarathustra.formats.gain_texts import describe_cumulative_pay, describe_next_step  # loads numpy
 
     if measure.goal is None:
         return {}
@@ -387,6 +387,7 @@ def _describe_goal(found: Listing, measure: "Measure", *, can_pay: bool) -> dict
     step = describe_next_step(measure, project.champion_score, project.params, found.token, Ledger.of(project))
     rows = {
         "next step": step if can_pay else "",
+        "pay": describe_cumulative_pay(measure, project.params, Ledger.of(project)),
         "cap": describe_cap(project.params, found.token),
         "goal": measure.format_goal(),
     }

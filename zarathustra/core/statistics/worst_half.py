@@ -78,11 +78,15 @@ def compute_certified_bound(champion: Sequence[Micro], challenger: Sequence[Micr
     return Micro(2 * gain + min(-gain, compute_proven_gain(challenger, champion)))
 
 
-def compute_proven_gain(champion: Sequence[Micro], challenger: Sequence[Micro]) -> Micro:
-    """Return the challenger's lowest gain on any half of the batches, or 0 if it is not ahead on every half."""
+def compute_proven_gain(champion: Sequence[Micro], challenger: Sequence[Micro], *, deciding: int = 0) -> Micro:
+    """Return the challenger's lowest gain on any half of the batches, or 0 if it is not ahead on every half.
+
+    A positive `deciding` replaces the half by that many batches.
+    """
     if len(champion) != len(challenger):
         raise Invalid(Reason.BAD_SCORE, "rounds are not paired", champion=len(champion), challenger=len(challenger))
-    _, size, deciding = get_batching(len(champion))
+    batching = get_batching(len(champion))
+    size, deciding = batching.size, deciding or batching.deciding
     batches = list(map(_Losses, _sum_batches(champion, size), _sum_batches(challenger, size)))
     closest = _find_extreme_half(batches, deciding, champion_weight=1, challenger_weight=1)
     if closest.challenger >= closest.champion:

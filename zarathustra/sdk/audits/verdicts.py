@@ -35,6 +35,7 @@ from zarathustra.core.events import TaskSubmitted
 from zarathustra.core.keccak import keccak
 from zarathustra.core.outcomes import Code, Outcome
 from zarathustra.core.project import Offer, RewardRule
+from zarathustra.core.project_history import BASELINE
 from zarathustra.core.promotion import Scores, scores_agree
 from zarathustra.core.quorum import is_approved
 from zarathustra.core.reasons import Reason
@@ -42,6 +43,7 @@ from zarathustra.core.rewards import NO_WINS, Ledger, compute_payout, compute_re
 from zarathustra.core.task import OperatorSet, Task
 from zarathustra.core.types import BlockNumber, Cid, Micro, ProjectId, Seed, SubmissionIndex, Wei
 from zarathustra.core.vote import Vote
+from zarathustra.formats.baseline_runs import build_baseline_request, score_baseline
 from zarathustra.formats.limits import (
     MAX_ARCHITECTURE_BYTES,
     MAX_EVALUATOR_BYTES,
@@ -60,7 +62,7 @@ from zarathustra.sdk.projects.models import fetch_model
 from zarathustra.sdk.submissions.progress import fetch_events
 from zarathustra.sdk.submissions.tickets import TicketFolder
 from zarathustra.signing.backends import FAST, load_backend
-from zarathustra.wire.evaluator import EvaluateRequest
+from zarathustra.wire.evaluator import EvaluateRequest, EvaluateResult
 
 NO_REPORTS: Final[Mapping[Cid, bytes]] = {}
 
@@ -182,7 +184,7 @@ async def collect_evidence(
         if error.reason is not Reason.SECRET_MODEL:
             raise
     else:
-        ours = await recompute_scores(evaluate, request, theirs, tolerance=task.input.tolerance)
+        ours = await _recompute_task(reader, task, evaluate, request, theirs)
         python_run = await _fetch_python_run(reader, request, theirs, task, last.block_number)
     return Evidence(
         deployment=deployment,
@@ -210,6 +212,21 @@ def _find_own_key(tickets: TicketFolder, chain_id: int, project_id: ProjectId, o
         return None
     keys = (ticket.key for ticket in tickets.list_all(chain_id, project_id))
     return next((key for key in keys if key and hash_key(key) == offer.key_hash), None)
+
+
+async def _recompute_task(
+    reader: Reader, task: Task, evaluate: Evaluate, request: EvaluateRequest, theirs: Scores
+) -> Scores:
+    """Evaluate a task locally, with the cumulative reward if its market has that."""
+    rewards, tolerance = task.input.rewards, task.input.tolerance
+    if rewards is None:
+        return await recompute_scores(evaluate, request, theirs, tolerance=tolerance)
+
+    async def evaluate_baseline(_: Cid) -> EvaluateResult:
+        return await evaluate(build_baseline_request(request, await fetch_model(reader, task.project_id, BASELINE)))
+
+    result = await evaluate(request)
+    return compute_scores(result, await score_baseline(result, rewards, evaluate_baseline, tolerance=tolerance))
 
 
 async def recompute_scores(evaluate: Evaluate, request: EvaluateRequest, theirs: Scores, *, tolerance: int) -> Scores:
@@ -308,6 +325,7 @@ async def _fetch_request(reader: Reader, task: Task, task_seed: Seed, own_key: b
         alpha_ppm=given.alpha_ppm,
         data=await fetch_referenced_file(reader, evaluator, data=given.data),
         base=await fetch_referenced_file(reader, architecture),
+        entries=given.entries,
     )
 
 

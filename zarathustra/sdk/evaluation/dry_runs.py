@@ -11,21 +11,23 @@ from importlib.util import find_spec
 from typing import Final
 
 from zarathustra.core.bond_risk import LOSES_BOND
+from zarathustra.core.digests import TaskRewards
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.findings import Finding, Rule, summarize
 from zarathustra.core.formatting.amounts import Token
 from zarathustra.core.formatting.rows import format_rows
 from zarathustra.core.offers import Offer
 from zarathustra.core.outcomes import SCORED, Code, Outcome
-from zarathustra.core.project import Project
+from zarathustra.core.project import Project, RewardRule
 from zarathustra.core.promotion import ModelRun, Scores
 from zarathustra.core.reasons import LaterReason, Reason
 from zarathustra.core.rewards import Ledger, compute_payout, compute_reward, compute_unpaid, is_paid_for
 from zarathustra.core.statistics.worst_half import compute_standard_error, pool_scores
-from zarathustra.core.types import ZERO_ADDRESS, Address, Micro, ProjectId, Seed, Wei
+from zarathustra.core.types import ZERO_ADDRESS, Address, Cid, Micro, ProjectId, Seed, Wei
 from zarathustra.files.weights import fit_submission
+from zarathustra.formats.baseline_runs import build_baseline_request, score_baseline
 from zarathustra.formats.cap_texts import check_test_noise
-from zarathustra.formats.gain_texts import describe_next_step, explain_miss
+from zarathustra.formats.gain_texts import CUMULATIVE_PAY, describe_next_step, explain_miss
 from zarathustra.formats.measures import Measure
 from zarathustra.formats.metadata import ADAPTER_CONFIG
 from zarathustra.formats.model_file import Usage, measure_usage
@@ -117,6 +119,8 @@ class Trial:
         cap_loss: The expected share of the reward, from 0 to 1, that the cap takes because its progress is paid for.
         examples: In a text project, a few new prompts with the owner's answers and your model's completions.
         reward_text: In a continuous project, `reward` with its token's symbol, such as "12.5 USDC".
+        cumulative_gain: If the cumulative reward pays for more than `gain_lower_bound`, the gain that it pays for: the
+            proven gain over the baseline, less all that earlier winners were paid for. Otherwise None.
     """
 
     outcome: Outcome
@@ -141,6 +145,7 @@ class Trial:
     cap_loss: float = 0.0
     examples: tuple[TextSample, ...] = ()
     reward_text: str = ""
+    cumulative_gain: Micro | None = None
 
     def __repr__(self) -> str:
         warning = summarize(self.findings)
@@ -162,6 +167,8 @@ class Trial:
             rows["chance"] = f"about {self.promotion_chance:.0%} to be promoted"
         if self.reward_text:
             rows["reward"] = f"{self.reward_text} with these scores"
+        if self.cumulative_gain:
+            rows["paid for"] = CUMULATIVE_PAY
         return format_rows(rows | label_samples(self.examples) | warning)
 
     @property
@@ -206,7 +213,9 @@ async def try_model(reader: Reader, project_id: ProjectId, parameters: bytes, *,
         trial = await _try_in_competition(reader, project_id, project, artefacts, request)
     else:
         with reporting_progress("trying your model against the champion"), warn_of_versions(request.evaluator) as found:
-            trial = await _try_against_champion(project, artefacts, request, trust_owner=trust_owner)
+            trial = await _try_against_champion(
+                reader, project_id, project, artefacts, request, trust_owner=trust_owner
+            )
         trial = replace(trial, findings=(*trial.findings, *found))
         reward, token = predict_reward(project, trial), await reader.tokens.fetch(project.params.token)
         record.save_dry_run(compute_cid(parameters), trial.outcome, reward)
@@ -227,7 +236,13 @@ async def try_model(reader: Reader, project_id: ProjectId, parameters: bytes, *,
 
 
 async def _try_against_champion(
-    project: Project, artefacts: Artefacts, request: EvaluateRequest, *, trust_owner: bool
+    reader: Reader,
+    project_id: ProjectId,
+    project: Project,
+    artefacts: Artefacts,
+    request: EvaluateRequest,
+    *,
+    trust_owner: bool,
 ) -> Trial:
     jobs: list[ScoringJob] = []  # the challenger is scored last
     async with Scorer() as scorer:
@@ -241,7 +256,16 @@ async def _try_against_champion(
             jobs.append(job)
             return await score(job)
 
+        async def evaluate_baseline(cid: Cid) -> EvaluateResult:
+            seed = next(job.seed for job in reversed(jobs) if job.parameters == request.champion)  # that of `result`
+            baseline = await reader.artefacts.fetch(
+                cid, max_bytes=compute_parameters_limit(artefacts.spec.architecture)
+            )
+            return await evaluate(score, build_baseline_request(replace(request, seed=seed), baseline), engine)
+
         result, pairs = await repeat_evaluation(record_job, request, engine, project)
+        rewards = await _fetch_task_rewards(reader, project_id, project)
+        baseline = await score_baseline(result, rewards, evaluate_baseline)
         findings = await check_clipping(score, jobs[-1], pairs[-1][1], artefacts.spec) if pairs else []
     if not is_sandboxed:
         findings.append(NOT_SANDBOXED)
@@ -249,6 +273,8 @@ async def _try_against_champion(
     trial = build_trial(
         compute_scores(result), result.reason, project, pairs, level=level, is_worst_half=has_goal(request.evaluator)
     )
+    if (certified := compute_scores(result, baseline).gain_lower_bound) > trial.gain_lower_bound:
+        trial = replace(trial, cumulative_gain=certified)
     findings += check_cap_loss(trial)
     if pairs and has_goal(request.evaluator):
         champions, sample = _join_rounds(pairs)
@@ -263,9 +289,20 @@ async def _try_against_champion(
     return replace(trial, scored_on=scored_on, findings=tuple(findings))
 
 
+async def _fetch_task_rewards(reader: Reader, project_id: ProjectId, project: Project) -> TaskRewards | None:
+    """Return what the market would bind into the input of a task that opened now."""
+    terms = project.params
+    if not reader.deployment.get_release(project_id).binds_rewards or terms.reward_rule is RewardRule.FIXED:
+        return None
+    if not await reader.market.fetch_is_sealed(project_id):  # it has a gate
+        return None
+    return TaskRewards(terms.parameters_cid, project.rewards_paid, terms.reward_rate, terms.min_gain)
+
+
 def predict_reward(project: Project, trial: Trial) -> Wei | None:
     """Return what a dry run's scores earn in a continuous project if it has the funds, or None without scores."""
-    return compute_payout(project.params, Ledger.of(project), trial) if trial.outcome in SCORED else None
+    certified = replace(trial, gain_lower_bound=trial.cumulative_gain or trial.gain_lower_bound)
+    return compute_payout(project.params, Ledger.of(project), certified) if trial.outcome in SCORED else None
 
 
 async def _describe_loss(reader: Reader, project_id: ProjectId, project: Project) -> str:

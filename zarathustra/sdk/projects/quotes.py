@@ -10,10 +10,11 @@ from zarathustra.core import gas_costs, rewards
 from zarathustra.core.errors import Invalid
 from zarathustra.core.formatting.amounts import format_ether
 from zarathustra.core.gas_costs import GasUse
-from zarathustra.core.offers import Offer
+from zarathustra.core.offers import Offer, find_min_pool
 from zarathustra.core.project import Project, ProjectParams, RewardRule, SubmissionStatus
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Address, Micro, ProjectId, Wei
+from zarathustra.formats.gain_texts import estimate_paid_gain
 from zarathustra.formats.measures import Measure
 from zarathustra.sdk.network.client import Reader
 from zarathustra.sdk.projects.definition import Terms
@@ -86,13 +87,15 @@ async def fetch_offer(reader: Reader, project_id: ProjectId, project: StoredProj
         head = await reader.market.fetch_stored_submission(project_id, project.head)
         if head.status is SubmissionStatus.EVALUATING:
             reserved, fee = project.max_reward, project.fee
+    pays_remainder = reader.deployment.get_release(project_id).pays_remainder
     return Offer(
         status=project.status,
         is_over=await reader.tasks.fetch_block_number() >= project.open_until,
-        pool=Wei(project.pool_free + reserved),
+        pool=Wei(project.pool_free + reserved) if project.reserved is None else project.remainder,
         budget=Wei(project.budget_free + fee),
         max_reward=project.max_reward,
         fee=project.fee,
+        min_pool=find_min_pool(project, pays_remainder=pays_remainder),
     )
 
 
@@ -105,6 +108,8 @@ async def fetch_best_offer(reader: Reader, project_id: ProjectId, measure: Measu
     headroom = measure.find_headroom(project.champion_score, project.min_gain) if measure.test_rows is None else None
     offer = await fetch_offer(reader, project_id, project)
     unpaid = rewards.compute_unpaid(project, project.ledger, project.champion_score + (headroom or 0))
+    if headroom is not None:
+        headroom = estimate_paid_gain(measure, project, project.ledger, champion=project.champion_score, gain=headroom)
     return offer.limit_to(
         headroom, min_gain=project.min_gain, rule=project.reward_rule, rate=project.reward_rate, unpaid=unpaid
     )
@@ -120,8 +125,9 @@ def estimate_remaining_reward(project: Project, offer: Offer, measure: Measure) 
     headroom = measure.find_headroom(project.champion_score, terms.min_gain)
     if headroom is None:
         return offer.pool
-    price = terms.reward_rate * headroom
-    unpaid = rewards.compute_unpaid(terms, rewards.Ledger.of(project), project.champion_score + headroom)
+    ledger, champion = rewards.Ledger.of(project), project.champion_score
+    price = terms.reward_rate * estimate_paid_gain(measure, terms, ledger, champion=champion, gain=headroom)
+    unpaid = rewards.compute_unpaid(terms, ledger, champion + headroom)
     capped_price = price if unpaid is None else min(price, unpaid)
     affordable = min(offer.pool, capped_price)
     return Wei(max(offer.reward, affordable))  # the cap never rules out the next win

@@ -24,7 +24,7 @@ from zarathustra.files.saved_folders import SUBMIT_MODULE, explain_unusable_fold
 from zarathustra.files.user_files import write_file
 from zarathustra.formats.archives import iter_members
 from zarathustra.formats.cap_texts import describe_cap
-from zarathustra.formats.gain_texts import write_goal_invitation
+from zarathustra.formats.gain_texts import describe_cumulative_pay, write_goal_invitation
 from zarathustra.formats.hosted_rows import HostedRows
 from zarathustra.formats.measures import Ceilings, Measure
 from zarathustra.formats.metadata import MAX_BYTES as MAX_METADATA_BYTES
@@ -313,7 +313,7 @@ def _build_brief(
             project.worse_tolerance, score - project.worse_tolerance if is_scored else None
         ),
         is_fixed_reward=is_fixed,
-        cap=describe_cap(project, token),
+        cap=f"{describe_cumulative_pay(measure, project, project.ledger)} {describe_cap(project, token)}".strip(),
         bond=token.format(project.bond),
         fee=token.format(project.fee),
         owner_pays_misses=project.owner_pays_misses,

@@ -49,6 +49,6 @@ async def test_verdicts_have_the_owners_numbers_or_none(tmp_path, is_served):
     _, won, improved, missed, capped = texts
     assert "already paid" in capped
     assert ("loss 0.8000 → 0.3000" in won) == is_served
-    assert improved.endswith("champion, better by at least 50% in loss." if is_served else "champion.")
+    assert improved.endswith("champion, and is paid for a gain of 50% in loss." if is_served else "champion.")
     assert "better on average" in missed
     assert ("rare failure" in missed) == is_served

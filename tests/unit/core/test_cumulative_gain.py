@@ -1,0 +1,83 @@
+"""Tests the cumulative reward's rule, and what it pays for small steps in the benchmark's projects."""
+
+import numpy as np
+import pytest
+
+from benchmarks.market.losses import Family
+from benchmarks.market.project import create_project
+from benchmarks.market.simulation import ROUNDS
+from benchmarks.market.small_steps import HONEST_CASES, Repairs, measure_honest_pay, measure_profit
+from tests.kit.worst_half import to_scores
+from zarathustra.core.cumulative_gain import (
+    BaselineRun,
+    PaidProgress,
+    compute_cumulative_gain,
+    compute_cumulative_scores,
+    compute_gain_over_baseline,
+)
+from zarathustra.core.outcomes import Code
+from zarathustra.core.promotion import Scores, scores_agree
+from zarathustra.core.types import Micro
+
+PROGRESS = PaidProgress(paid_gain=30_000, min_gain=1_000)
+TOLERANCE = 10
+
+
+@pytest.mark.parametrize(
+    ("over_champion", "over_baseline", "certified"),
+    [
+        (1_000, 50_000, 20_000),  # the smallest win collects all unpaid progress
+        (999, 50_000, 999),  # the champion decides who wins
+        (-5_000, 50_000, -5_000),  # a worse model keeps the bound that the contract mirrors
+        (4_000, 31_000, 4_000),  # the rule never pays less than the gain over the champion
+        (4_000, 0, 4_000),
+    ],
+)
+def test_only_a_win_is_paid_for_earlier_progress(over_champion: int, over_baseline: int, certified: int) -> None:
+    assert compute_cumulative_gain(PROGRESS, over_champion=over_champion, over_baseline=over_baseline) == certified
+
+
+@pytest.mark.parametrize(("rewards_paid", "paid_gain"), [(700, 100), (701, 101), (1, 1)])
+def test_paid_gain_is_rounded_up(rewards_paid: int, paid_gain: int) -> None:
+    assert PaidProgress.of(rewards_paid=rewards_paid, reward_rate=7, min_gain=1).paid_gain == paid_gain
+
+
+@pytest.mark.parametrize(("rounds", "ignored"), [(32, 12), (16, 11)])
+def test_baseline_failures_count_only_if_they_hit_many_batches(rounds: int, ignored: int) -> None:
+    challenger = to_scores([1.0] * rounds)
+
+    def prove(failures: int) -> int:
+        return compute_gain_over_baseline(to_scores([1e9] * failures + [2.0] * (rounds - failures)), challenger)
+
+    assert prove(0) == prove(ignored) == challenger[0] - to_scores(2.0)
+    assert prove(ignored + 1) > 10 * prove(0)
+
+
+def certify(bound: int) -> Scores:
+    scores = Scores(Code.VALID, Micro(0), Micro(2_000), Micro(bound), Micro(bound))
+    baseline = BaselineRun((Micro(-48_000),) * 32, PROGRESS, TOLERANCE)
+    return compute_cumulative_scores(scores, (Micro(2_000),) * 32, baseline)
+
+
+def test_machines_on_both_sides_of_the_minimum_gain_approve_each_other() -> None:
+    miss, win = certify(990), certify(1_010)
+    assert (miss.gain_lower_bound, win.gain_lower_bound) == (990, 20_000)
+    assert scores_agree(miss, win, TOLERANCE)
+    assert scores_agree(win, miss, TOLERANCE)
+
+
+def test_clear_win_or_miss_approves_no_other_side() -> None:
+    assert not scores_agree(certify(900), certify(1_000), TOLERANCE)
+    assert not scores_agree(certify(1_100), certify(999), TOLERANCE)
+
+
+@pytest.mark.parametrize(("name", "family", "improvement"), HONEST_CASES)
+def test_twenty_small_steps_earn_most_of_their_worth(name: str, family: Family, improvement: float) -> None:
+    project = create_project(family, ROUNDS, improvement, np.random.default_rng(0))
+    assert 0.85 <= measure_honest_pay(project, 20, runs=20) <= 1.01, name
+
+
+def test_selling_the_repair_of_a_hidden_failure_earns_only_real_progress() -> None:
+    skill, (_, proportional, _) = 0.05, HONEST_CASES[-1]
+    project = create_project(proportional, ROUNDS, 0.02, np.random.default_rng(0))
+    assert measure_profit(project, skill, Repairs(price=0.09, cycles=3), range(20)) <= skill

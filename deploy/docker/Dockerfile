@@ -7,7 +7,7 @@
 ARG BASE=docker.io/library/python:3.14-slim-bookworm
 
 # The chain of a private network. The program is statically linked.
-FROM docker.io/ethereum/client-go:v1.17.11 AS geth
+FROM docker.io/ethereum/client-go:v1.17.12 AS geth
 
 FROM ${BASE} AS packages
 ENV PIP_NO_CACHE_DIR=1 PIP_DISABLE_PIP_VERSION_CHECK=1

@@ -31,7 +31,7 @@ from zarathustra.core.errors import Retry
 from zarathustra.core.types import ZERO_ADDRESS, Address, Wei
 from zarathustra.signing.ecdsa import compute_address
 
-VERSION: Final = "1.17.11"  # the tested version
+VERSION: Final = "1.17.12"  # the tested version
 BINARY_VARIABLE: Final = "DEVNET_GETH"
 INSTALL_HINT: Final = (
     f"go install github.com/ethereum/go-ethereum/cmd/geth@v{VERSION} installs it; "

@@ -23,7 +23,7 @@ from zarathustra.converters.modules.trainability import format_names
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.files.adapters import compare_settings, describe_adapter
-from zarathustra.files.model_files import read_other_files
+from zarathustra.files.model_files import read_other_files, read_torch_state
 from zarathustra.files.saved_folders import find_weights_file, locate_files, report_other_adapters
 from zarathustra.files.state_dicts import choose_state, match_state, read_tensor
 from zarathustra.files.user_files import read_text
@@ -65,12 +65,9 @@ def load_function(module: str, expression: str) -> Any:
 
 
 def _load_checkpoint(module: torch.nn.Module, path: Path, part: str | None) -> None:
-    from safetensors.torch import load_file
-
     if path.is_file() and part is None:
-        with suppress(Exception):  # only torch's own loading initializes lazy layers, and restores extra state
-            state = load_file(path) if path.suffix == ".safetensors" else torch.load(path, "cpu", weights_only=True)
-            module.load_state_dict(state)
+        with suppress(Exception):  # only `load_state_dict` initializes lazy layers, and restores extra state
+            module.load_state_dict(read_torch_state(path))
             return
     try:
         _load_submission(module, path, part)

@@ -1,5 +1,7 @@
 """Tests which part of an owner's script is published as `model.py`, and which checkpoints `--weights` reads."""
 
+import tracemalloc
+
 import numpy as np
 import pytest
 import torch
@@ -60,6 +62,47 @@ def test_weights_may_be_any_checkpoint_that_submit_reads(tied, tmp_path):
 
     for name in ("nested.pt", "wrapped.pt", "model.safetensors", "arrays.npz", "."):
         torch.testing.assert_close(build_module(tied, tmp_path / name)[0].state_dict(), state)
+
+
+COUNTING = """
+import torch
+
+class Net(torch.nn.LazyLinear):
+    cls_to_become, seen = None, {}
+
+    def get_extra_state(self):
+        return self.seen
+
+    def set_extra_state(self, state):
+        self.seen = state
+"""
+
+
+def test_weights_initialize_lazy_layers_and_restore_extra_state(tmp_path):
+    (tmp_path / "script.py").write_text(COUNTING)
+    state = {**nn.Linear(3, 2).state_dict(), "_extra_state": {"steps": 7, "mean": torch.ones(3)}}
+    torch.save(state, tmp_path / "model.pt")
+
+    module, _ = build_module(f"{tmp_path / 'script.py'}:Net(2)", tmp_path / "model.pt")
+
+    torch.testing.assert_close({**module.state_dict(), "_extra_state": module.seen}, state)
+
+
+class Gigabyte:
+    def __reduce__(self):
+        return bytearray, (1 << 30,)
+
+
+def test_objects_in_the_weights_are_not_expanded(tied, tmp_path):
+    state = build_module(tied, None)[0].state_dict()
+    torch.save({"model": state, "notes": Gigabyte()}, tmp_path / "last.pt")
+
+    tracemalloc.start()
+    try:
+        torch.testing.assert_close(build_module(tied, tmp_path / "last.pt")[0].state_dict(), state)
+        assert tracemalloc.get_traced_memory()[1] < 100 << 20
+    finally:
+        tracemalloc.stop()
 
 
 def test_owner_chooses_the_average_of_a_checkpoint(tied, tmp_path):

@@ -9,6 +9,7 @@ from zarathustra.core.findings import Finding, Rule
 from zarathustra.core.types import Seed
 from zarathustra.formats.python_evaluator import PythonEvaluator
 from zarathustra.formats.spec import ProjectSpec
+from zarathustra.formats.versions import has_tokenizer
 from zarathustra.scoring.evaluation import Score
 from zarathustra.scoring.jobs import ScoringJob
 from zarathustra.scoring.owner_code.messages import CPU_SECONDS
@@ -25,8 +26,10 @@ CLOCKS: Final = ("of CPU time in your code", "including the model")  # in the or
 async def check_durability(score: Score, job: ScoringJob, seeds: Sequence[Seed], spec: ProjectSpec) -> list[Finding]:
     """Profile the baseline's first round on some of these seeds, and return warnings."""
     profiles = [await profile_round(score, replace(job, seed=seed)) for seed in seeds[:MAX_ROUNDS]]
-    model_seconds = compute_model_seconds(job)
-    return list_warnings([profile for profile in profiles if profile], spec.python_evaluator, model_seconds)
+    declared = spec.python_evaluator
+    if has_tokenizer(job.evaluator):  # its CALLS are passes through the model, of which one `generate` takes many
+        declared = replace(declared, calls=0)
+    return list_warnings([profile for profile in profiles if profile], declared, compute_model_seconds(job))
 
 
 async def profile_round(score: Score, job: ScoringJob) -> Profile | None:
@@ -75,7 +78,7 @@ def _check_time(profiles: Sequence[Profile], limits: Times) -> list[str]:
 
 
 def _check_spare_calls(profiles: Sequence[Profile], limits: Times, declared: PythonEvaluator) -> list[str]:
-    if not declared.has_goal:
+    if not (declared.has_goal and declared.calls):
         return []
     # The lowest estimate counts, because extrapolation multiplies every disturbance.
     estimates = map(min, zip(*(profile.extrapolate(declared.calls) for profile in profiles), strict=True))

@@ -1,5 +1,6 @@
 """A project on a pinned base: its scores are those of transformers and peft, and only adapters are published."""
 
+import asyncio
 import json
 import runpy
 import shutil
@@ -25,7 +26,9 @@ from zarathustra.formats.evaluators.data_set import read_arrays
 from zarathustra.formats.tokenizer_settings import SETTINGS_TENSOR, read_tokenizer
 from zarathustra.kinds.scripts import build_training_files
 from zarathustra.scoring.bases import get_base_folder
+from zarathustra.scoring.jobs import ScoringJob
 from zarathustra.scoring.owner_code.randomness import build_philox
+from zarathustra.sdk.evaluation.durability import check_durability
 from zarathustra.sdk.evaluation.text_samples import sample_completions
 from zarathustra.sdk.hub_export.weights import convert_champion
 from zarathustra.sdk.projects.folder import load_artefacts, write_folder
@@ -175,6 +178,13 @@ def test_test_of_several_turns_on_a_peft_model_agrees_with_transformers(base, tm
     assert draft.operator_score < 10
     files = load_artefacts(tmp_path / "project")
     assert files.parameters == encode_weights(lora, files.spec.fixed_architecture)
+
+    async def profile_two_turns(_):  # 2 of a round's 5 CPU seconds, which must not be multiplied by the passes
+        raise zarathustra.Invalid(Reason.BAD_EVALUATOR, "", detail="ValueError: profile 2 2.0 2.0 2.0 2.0 ")
+
+    job = ScoringJob(files.architecture, files.evaluator, files.parameters, 16, bytes(32))
+    assert files.spec.python_evaluator.calls >= 4
+    assert asyncio.run(check_durability(profile_two_turns, job, [job.seed], files.spec)) == []
 
 
 def test_operator_without_the_base_or_with_other_tokens_abstains(kit, project, tmp_path, monkeypatch):

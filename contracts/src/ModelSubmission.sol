@@ -2,7 +2,6 @@
 pragma solidity ^0.8.30;
 
 import {Address} from "@openzeppelin/contracts/utils/Address.sol";
-import {Math} from "@openzeppelin/contracts/utils/math/Math.sol";
 
 import {MarketDesk} from "./MarketDesk.sol";
 import {MarketStorage} from "./MarketStorage.sol";
@@ -21,6 +20,8 @@ import {Digests} from "./libraries/Digests.sol";
 import {Endings} from "./libraries/projects/Endings.sol";
 import {Escrow} from "./libraries/projects/Escrow.sol";
 import {Gates} from "./libraries/projects/Gates.sol";
+import {Offers} from "./libraries/projects/Offers.sol";
+import {Pools} from "./libraries/projects/Pools.sol";
 import {ProjectRules} from "./libraries/projects/ProjectRules.sol";
 import {Projects} from "./libraries/projects/Projects.sol";
 import {Queue} from "./libraries/projects/Queue.sol";
@@ -34,10 +35,12 @@ import {
     Code,
     FeeShare,
     Offer,
+    OfferTerms,
     Project,
     ProjectParams,
     Submission,
     SubmissionStatus,
+    TaskFunds,
     Verdict,
     WithheldReward
 } from "./types/Types.sol";
@@ -52,6 +55,7 @@ import {
 ///                  └───────→ CANCELLED: cannot open        EXPIRED
 ///
 ///     offer:   COMMITTED ── offer, at any place in the queue ──→ REVEALED ── advance, at its turn ──→ EVALUATING
+///              or CANCELLED, with its whole bond, if other wins have left too little for it
 ///     key:     settle → AWAITING_KEY ── publishKey ──→ WITHHELD;  AWAITING_KEY ── undoWin ──→ back to the pool
 ///     project: BASELINE → OPEN → CLOSED;  OPEN | CLOSED → SUSPENDED → CLOSED;  BASELINE → CANCELLED
 ///     reward:  settle → WITHHELD ── release ──→ credited;  WITHHELD → DISPUTED ── resolve, release ──→ credited or back
@@ -196,10 +200,9 @@ contract ModelSubmission is IModelSubmission, MarketStorage {
         uint32 index,
         string calldata parametersCid,
         bytes32 salt,
-        uint96 price,
-        bytes32 keyHash
+        OfferTerms calldata terms
     ) external {
-        (projectId, index, parametersCid, salt, price, keyHash); // forwarded as in `createProject`
+        (projectId, index, parametersCid, salt, terms); // forwarded as in `createProject`
         _forwardToOfferDesk();
     }
 
@@ -209,11 +212,10 @@ contract ModelSubmission is IModelSubmission, MarketStorage {
         uint32 index,
         string calldata parametersCid,
         bytes32 salt,
-        uint96 price,
-        bytes32 keyHash,
+        OfferTerms calldata terms,
         bytes calldata signature
     ) external {
-        (projectId, index, parametersCid, salt, price, keyHash, signature);
+        (projectId, index, parametersCid, salt, terms, signature);
         _forwardToOfferDesk();
     }
 
@@ -442,7 +444,12 @@ contract ModelSubmission is IModelSubmission, MarketStorage {
 
     /// @inheritdoc IModelSubmission
     function getOffer(uint256 projectId, uint32 index) external view returns (Offer memory) {
-        return _market.entryOf(projectId).offers[index];
+        return Offers.offerOf(_market.entryOf(projectId), index);
+    }
+
+    /// @inheritdoc IModelSubmission
+    function taskFundsOf(uint256 projectId, uint32 k) external view returns (TaskFunds memory) {
+        return _market.entryOf(projectId).funds[k];
     }
 
     /// @inheritdoc IModelSubmission
@@ -478,9 +485,7 @@ contract ModelSubmission is IModelSubmission, MarketStorage {
 
     /// @inheritdoc IModelSubmission
     function coveredEntries(uint256 projectId) external view returns (uint256) {
-        ProjectRecord storage project = _market.entryOf(projectId).project;
-        uint256 fees = project.budgetFree / project.fee;
-        return project.maxReward == 0 ? fees : Math.min(project.poolFree / project.maxReward, fees);
+        return Pools.coveredEntries(_market.entryOf(projectId));
     }
 
     /// @inheritdoc IModelSubmission

@@ -10,13 +10,14 @@ import {Consents} from "./libraries/projects/Consents.sol";
 import {Digests} from "./libraries/Digests.sol";
 import {Escrow} from "./libraries/projects/Escrow.sol";
 import {Offers} from "./libraries/projects/Offers.sol";
+import {Pools} from "./libraries/projects/Pools.sol";
 import {ProjectRules} from "./libraries/projects/ProjectRules.sol";
 import {Projects} from "./libraries/projects/Projects.sol";
 import {Queue} from "./libraries/projects/Queue.sol";
 import {Submissions} from "./libraries/projects/Submissions.sol";
 import {Tokens} from "./libraries/Tokens.sol";
 import {Ledger, Market, ProjectEntry} from "./types/Market.sol";
-import {Submission} from "./types/Types.sol";
+import {OfferTerms, Submission} from "./types/Types.sol";
 
 /// @title Delegatecall target for ModelSubmission's offers and reveals, and for the keys and disputes of winners.
 // slither-disable-next-line locked-ether Direct calls revert, so this contract never receives ETH.
@@ -37,12 +38,11 @@ contract OfferDesk is MarketDesk {
         uint32 index,
         string calldata parametersCid,
         bytes32 salt,
-        uint96 price,
-        bytes32 keyHash
+        OfferTerms calldata terms
     ) external nonReentrant {
         Submission storage submission = _checkOffer(projectId, index, parametersCid, salt);
         if (msg.sender != submission.contributor) revert IModelSubmission.NotContributor(msg.sender);
-        _offer(projectId, index, parametersCid, price, keyHash);
+        _offer(projectId, index, parametersCid, terms);
     }
 
     function offerFor(
@@ -50,13 +50,12 @@ contract OfferDesk is MarketDesk {
         uint32 index,
         string calldata parametersCid,
         bytes32 salt,
-        uint96 price,
-        bytes32 keyHash,
+        OfferTerms calldata terms,
         bytes calldata signature
     ) external nonReentrant {
         Submission storage submission = _checkOffer(projectId, index, parametersCid, salt);
-        Consents.requireOffer(submission, price, keyHash, signature);
-        _offer(projectId, index, parametersCid, price, keyHash);
+        Consents.requireOffer(submission, terms, signature);
+        _offer(projectId, index, parametersCid, terms);
     }
 
     function reveal(uint256 projectId, uint32 index, string calldata parametersCid, bytes32 salt)
@@ -97,12 +96,15 @@ contract OfferDesk is MarketDesk {
         return _market.resolve(projectId, index, isOverturned);
     }
 
-    function _offer(uint256 projectId, uint32 index, string calldata parametersCid, uint96 price, bytes32 keyHash)
-        private
-    {
+    function _offer(uint256 projectId, uint32 index, string calldata parametersCid, OfferTerms calldata terms) private {
         ProjectEntry storage entry = _market.entries[projectId];
+        bool isSurprised = entry.isSurprised(index); // `show` overwrites the block of the commit
         entry.show(projectId, index, parametersCid);
-        entry.record(projectId, index, price, keyHash);
+        entry.record(projectId, index, terms);
+        // An outdated offer is returned for free, so without this check anybody could fill the queue for the gas alone.
+        if (!isSurprised && entry.isOutdated(index)) {
+            revert IModelSubmission.OfferOutdated(entry.project.rewardsPaid, Pools.largestReward(entry));
+        }
         Queue.openOffer(entry, projectId, index, _attestationCenter);
     }
 

@@ -28,6 +28,7 @@ from zarathustra.core.events import (
 )
 from zarathustra.core.gas_costs import GasUse
 from zarathustra.core.project import ProjectParams
+from zarathustra.core.returned_offers import NO_LIMIT
 from zarathustra.core.types import (
     ZERO_ADDRESS,
     Address,
@@ -430,13 +431,16 @@ class MarketContract:
         *,
         price: Wei,
         key_hash: bytes,
+        paid_limit: Wei | None = None,
         signature: EcdsaSignature | None = None,
     ) -> Receipt:
         """Reveal a sealed model's CID, its price and its key's hash, at any place in the queue. Needs contracts 0.12.0.
 
-        With the contributor's `signature` of `offer_digest`, any account can send it.
+        With the contributor's `signature` of `offer_digest`, any account can send it. From contracts 0.13.0 on, the
+        offer is returned unscored once the project's rewards total more than `paid_limit`, if that is given.
         """
-        function, arguments = _build_call("offer", signature, project_id, index, parameters_cid, salt, price, key_hash)
+        terms = self._list_offer_terms(project_id, price, key_hash, paid_limit)
+        function, arguments = _build_call("offer", signature, project_id, index, parameters_cid, salt, *terms)
         return (await self._bind_market(project_id).send(function, *arguments)).receipt
 
     async def validate_offer(
@@ -448,11 +452,20 @@ class MarketContract:
         *,
         price: Wei,
         key_hash: bytes,
+        paid_limit: Wei | None = None,
         signature: EcdsaSignature | None = None,
     ) -> None:
         """Simulate `offer` and raise the same errors. No transaction is sent, but the RPC node sees the arguments."""
-        function, arguments = _build_call("offer", signature, project_id, index, parameters_cid, salt, price, key_hash)
+        terms = self._list_offer_terms(project_id, price, key_hash, paid_limit)
+        function, arguments = _build_call("offer", signature, project_id, index, parameters_cid, salt, *terms)
         await self._bind_market(project_id).simulate(function, *arguments)
+
+    def _list_offer_terms(
+        self, project_id: ProjectId, price: Wei, key_hash: bytes, paid_limit: Wei | None
+    ) -> tuple[object, ...]:
+        if not self._deployment.get_release(project_id).returns_offers:
+            return price, key_hash
+        return ((price, NO_LIMIT if paid_limit is None else paid_limit, key_hash),)
 
     async def publish_key(self, project_id: ProjectId, index: SubmissionIndex, key: bytes) -> Receipt | None:
         """Publish a winner's key, which its reward waits for. Return None, and show it to nobody, if it is not due.

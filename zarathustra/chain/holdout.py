@@ -166,6 +166,11 @@ class HoldoutReader:
         view = ViewCall(self._deployment.get_market(project_id), "gateOf", (project_id,))
         return bool(view.parse(await fetch_view(self._rpc, view))[0] == holdout.address)
 
+    async def fetch_entry_count(self, project_id: ProjectId) -> int:
+        """Return how many models are registered for a competition. Needs contracts 0.13.0."""
+        view = self._build_view(project_id, "entryCountOf", project_id)
+        return int(view.parse(await fetch_view(self._rpc, view))[0])
+
     async def fetch_task_kind(self, project_id: ProjectId, index: SubmissionIndex) -> TaskKind:
         """Return whether a submission is the check of a test set, a claim that follows such a check, or neither."""
         return TaskKind((await self._fetch(project_id, "taskKindOf", index))[0])

@@ -25,10 +25,19 @@ from zarathustra.chain.port import Deployment, Posting, Receipt, SeedHeader
 from zarathustra.chain.stored import StoredTask
 from zarathustra.core.bounded_dict import BoundedDict
 from zarathustra.core.competition import TaskKind
-from zarathustra.core.digests import TaskInput, cid_hash, input_root, input_root_with_data, terms_hash
+from zarathustra.core.digests import (
+    TaskInput,
+    TaskRewards,
+    cid_hash,
+    input_root,
+    input_root_with_data,
+    input_root_with_entries,
+    input_root_with_rewards,
+    terms_hash,
+)
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.events import TaskRejected, TaskSubmitted
-from zarathustra.core.project import market_of
+from zarathustra.core.project import ProjectParams, RewardRule, market_of
 from zarathustra.core.reasons import Reason
 from zarathustra.core.reorgs import Header
 from zarathustra.core.sealing import Recipients, Seal
@@ -87,6 +96,7 @@ class ChainTaskReader:
     ) -> None:
         self._rpc = rpc
         self._markets = deployment.markets
+        self._get_release = deployment.get_release
         self._on_unknown_market = on_unknown_market
         self._governance = deployment.get_contract(abi.GOVERNANCE)
         self._center = deployment.get_contract(abi.ATTESTATION_CENTER)
@@ -264,13 +274,26 @@ class ChainTaskReader:
             challenger=_hash_model(stored.submission_index, challenger, terms),
             k=opened.k,
         )
-        if root != stored.input_root:  # few projects have a gate, so look for its data only on a mismatch
+        if rewards := await self._find_rewards(stored, project.params, opened.k):
+            task_input, root = replace(task_input, rewards=rewards), input_root_with_rewards(root, rewards)
+        elif root != stored.input_root:  # few projects have a gate, so look for its data only on a mismatch
             place = (stored.project_id, stored.submission_index)
             if data := await self._gates.find_data(*place, project.created_at, opened_at):
                 task_input, root = replace(task_input, data=data), input_root_with_data(root, data)
+        if task_input.data and root != stored.input_root and self._get_release(stored.project_id).counts_entries:
+            entries = await self._holdout.fetch_entry_count(stored.project_id)
+            task_input, root = replace(task_input, entries=entries), input_root_with_entries(root, entries)
         if root != stored.input_root:  # a reorg happened between two reads
             raise Retry(Reason.RPC_ERROR, "events do not hash to the input root", root=stored.input_root.hex())
         return task_input, opened.champion_index
+
+    async def _find_rewards(self, stored: StoredTask, params: ProjectParams, k: int) -> TaskRewards | None:
+        if stored.submission_index == BASELINE_INDEX or params.reward_rule is RewardRule.FIXED:
+            return None
+        funds = await self._market_reader.fetch_task_funds(stored.project_id, k)
+        if funds is None:
+            return None
+        return TaskRewards(params.parameters_cid, funds.rewards_paid, params.reward_rate, params.min_gain)
 
 
 def _hash_model(index: SubmissionIndex, parameters_cid: Cid, terms: bytes) -> bytes:

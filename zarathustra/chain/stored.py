@@ -139,6 +139,14 @@ class StoredOffer:
 
 
 @dataclass(frozen=True)
+class TaskFunds:
+    """ModelSubmission's `TaskFunds` struct: the rewards paid when a task opened, and the most that it could win."""
+
+    rewards_paid: Wei
+    reserved: Wei
+
+
+@dataclass(frozen=True)
 class StoredTask:
     """AttestationCenter's `Task` struct: an evaluation task's on-chain state."""
 

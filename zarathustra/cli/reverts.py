@@ -24,6 +24,7 @@ MEANINGS: Final[Mapping[str, str]] = MappingProxyType(
         "NotOvertaken": "A submission can be forfeited only if the champion has changed since its commit.",
         "NotProjectOwner": "Only the account that published the project may do this.",
         "NotSealed": "A project with a gate takes no sealed models; reveal a plain one instead.",
+        "OfferOutdated": "Earlier wins have left less than this offer asks for. Submit the model again to reprice it.",
         "NoKeyAwaited": "This submission awaits no key: it has not won, its key is published, or its win was undone.",
         "KeyMissing": "First publish the key of this winner or of the champion before it, or undo that win.",
         "KeyAlreadyPublished": "This signing address has published its key for sealed models, which cannot change.",

@@ -49,7 +49,8 @@ TASK_TYPE = "Task(uint256 chainId,address modelSubmission,uint256 projectId,uint
 CONSENT_TYPE = "SigningConsent(address owner,bytes32 keyHash)"
 ENTRY_TYPE = "Entry(bytes32 commitment,address payer)"
 REVEAL_TYPE = "Reveal(bytes32 commitment,uint32 submissionIndex)"
-OFFER_TYPE = "Offer(bytes32 commitment,uint96 price,bytes32 keyHash)"
+OFFER_TYPE = "Offer(bytes32 commitment,uint96 price,bytes32 keyHash)"  # of contracts 0.12.0
+LIMITED_OFFER_TYPE = "Offer(bytes32 commitment,uint96 price,uint96 paidLimit,bytes32 keyHash)"
 OPERATOR_KEY_TYPE = "OperatorKey(address signer,bytes32 key)"
 CLAIM_TYPE = "Claim(bytes32 commitment,uint32 minGain,address payer)"
 PAYEE_TYPE = "Payee(uint256 projectId,address payee,uint64 sequence)"
@@ -63,6 +64,8 @@ TERMS_TYPE = (
 )
 INPUT_TYPE = "Input(bytes32 taskId,bytes32 terms,bytes32 champion,bytes32 challenger,uint32 k)"
 INPUT_WITH_DATA_TYPE = "InputWithData(bytes32 inputRoot,bytes32 data)"
+INPUT_WITH_REWARDS_TYPE = "InputWithRewards(bytes32 inputRoot,uint96 rewardsPaid,uint96 rewardRate,int64 minGain)"
+INPUT_WITH_ENTRIES_TYPE = "InputWithEntries(bytes32 inputRoot,uint32 entries)"
 SEED_TYPE = "Seed(bytes32 prevRandao,uint256 chainId,address modelSubmission,bytes32 taskId)"
 COMMITMENT_TYPE = (
     "Commitment(uint256 chainId,address modelSubmission,uint256 projectId,address contributor,"
@@ -189,12 +192,17 @@ def reveal_digest(domain: Domain, committed: bytes, index: SubmissionIndex) -> D
     return typed_data_digest(domain, hash_struct(REVEAL_TYPE, committed, index))
 
 
-def offer_digest(domain: Domain, committed: bytes, price: Wei, key_hash: bytes) -> Digest:
+def offer_digest(
+    domain: Domain, committed: bytes, price: Wei, key_hash: bytes, paid_limit: Wei | None = None
+) -> Digest:
     """Return the digest that a contributor signs (ECDSA) to let anyone offer its sealed model at this price.
 
-    `key_hash` is the SHA-256 hash of the model's key, and `domain` is that of ModelSubmission.
+    `key_hash` is the SHA-256 hash of the model's key, and `domain` is that of ModelSubmission. `paid_limit` is None
+    for a market whose offers have none.
     """
-    return typed_data_digest(domain, hash_struct(OFFER_TYPE, committed, price, key_hash))
+    if paid_limit is None:
+        return typed_data_digest(domain, hash_struct(OFFER_TYPE, committed, price, key_hash))
+    return typed_data_digest(domain, hash_struct(LIMITED_OFFER_TYPE, committed, price, paid_limit, key_hash))
 
 
 def operator_key_digest(domain: Domain, signer: OperatorId, key: bytes) -> Digest:
@@ -299,6 +307,16 @@ def input_root_with_data(root: bytes, data: bytes) -> bytes:
     A gate is a contract, chosen by the project owner, that supplies the evaluation data.
     """
     return hash_struct(INPUT_WITH_DATA_TYPE, root, data)
+
+
+def input_root_with_rewards(root: bytes, rewards: TaskRewards) -> bytes:
+    """Extend a continuous task's input hash with its rewards. The terms in `root` already cover the baseline's CID."""
+    return hash_struct(INPUT_WITH_REWARDS_TYPE, root, rewards.rewards_paid, rewards.reward_rate, rewards.min_gain)
+
+
+def input_root_with_entries(root: bytes, entries: int) -> bytes:
+    """Extend the result of `input_root_with_data` with the number of a competition's registered entries."""
+    return hash_struct(INPUT_WITH_ENTRIES_TYPE, root, entries)
 
 
 def terms_hash(params: ProjectParams) -> bytes:

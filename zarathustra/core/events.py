@@ -333,6 +333,22 @@ class SubmissionOffered:
 
 
 @dataclass(frozen=True)
+class SubmissionReturned:
+    """Event: other wins have left too little for a submission, so it ends unscored, as CANCELLED, with its whole bond.
+
+    `remainder` is what the pool has left. `price` and `paid_limit` are those of its offer, or 0 if it has none.
+    """
+
+    project_id: ProjectId
+    index: SubmissionIndex
+    champion_index: SubmissionIndex
+    rewards_paid: Wei
+    remainder: Wei
+    price: Wei
+    paid_limit: Wei
+
+
+@dataclass(frozen=True)
 class HeadWaits:
     """Event: the first submission in a project's queue cannot be evaluated until the condition `need` is met.
 
@@ -753,6 +769,7 @@ MarketFact: TypeAlias = (
     | SubmissionPaidFor
     | SubmissionRevealed
     | SubmissionOffered
+    | SubmissionReturned
     | HeadWaits
     | SubmissionReopened
     | SubmissionExtended

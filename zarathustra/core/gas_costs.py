@@ -33,10 +33,10 @@ PROJECT: Final = GasUse(200_000, slots=16)  # with its first task
 COMPETITION: Final = GasUse(90_000, slots=6)  # in addition
 COMMIT: Final = GasUse(90_000, slots=4)  # into an empty queue
 PENDING_COMMIT_GAS: Final = 6_000  # a commit reads each pending submission, and creates no state for it
-OPENING: Final = GasUse(140_000, slots=5)  # a reveal, or an `advance`, that opens a task
-OFFER: Final = GasUse(190_000, slots=7)  # one that opens a task
+OPENING: Final = GasUse(150_000, slots=6)  # a reveal, or an `advance`, that opens a task
+OFFER: Final = GasUse(200_000, slots=8)  # one that opens a task
 
-BATCH: Final = GasUse(30_000)
+BATCH: Final = GasUse(30_000, slots=1)  # the first one fills the count of entries
 REGISTRATION: Final = GasUse(6_000, slots=1)  # each one in a batch
 FIRST_CHOICE: Final = GasUse(160_000, slots=6)
 AVERAGE_CHOICE: Final = GasUse(90_000, slots=2)

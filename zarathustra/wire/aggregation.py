@@ -105,8 +105,10 @@ def _encode_task(task: Task) -> pb.AggregationTask:
 def _decode_task(state: pb.AggregationState) -> Task:
     values = {name: getattr(state.task, name) for name in TASK_FIELDS}
     values |= {"status": _read_enum_member(TaskStatus, state.task.status), "set_version": SetVersion(state.set_version)}
-    values["input"] = TaskInput(**{field.name: values[field.name] for field in fields(TaskInput)})
-    # The task's role in a competition is not stored, because counting votes does not depend on it.
+    # The task's rewards, entries and role in a competition are not stored: counting votes does not depend on them.
+    values["input"] = TaskInput(
+        **{field.name: values[field.name] for field in fields(TaskInput) if field.name in values}
+    )
     return Task(**{field.name: values[field.name] for field in fields(Task) if field.name in values})
 
 

@@ -5,10 +5,12 @@ import {Need} from "../types/Market.sol";
 import {
     FeeShare,
     Offer,
+    OfferTerms,
     Outcome,
     Project,
     ProjectParams,
     Submission,
+    TaskFunds,
     Verdict,
     WithheldReward
 } from "../types/Types.sol";
@@ -100,19 +102,22 @@ interface IModelSubmission is IDepositStop {
 
     /// @notice Reveal a sealed model's CID, its price and the SHA-256 of its key, at any place in the queue of a sealed
     ///         project. Contributor only. A verdict that would pay less than `price` is NOT_IMPROVED, unless rewards
-    ///         are FIXED.
+    ///         are FIXED. The offer is returned unscored, with its whole bond, if at its turn `rewardsPaid` exceeds
+    ///         `paidLimit` or a CAPPED pool has less than `price` left.
     /// @dev The head's task opens in the same call if it can, and any other with `advance`. The time to offer is
     ///      `revealBlocks` from the commit, and at least ten blocks from `HeadWaits`. It works during a pause.
+    ///      Reverts with `OfferOutdated` if the offer would be returned although the project has had no win since 300
+    ///      blocks before the commit.
     function offer(
         uint256 projectId,
         uint32 index,
         string calldata parametersCid,
         bytes32 salt,
-        uint96 price,
-        bytes32 keyHash
+        OfferTerms calldata terms
     ) external;
 
-    /// @notice Offer on behalf of a contributor that signed `Offer(commitment, price, keyHash)`. Anyone may call.
+    /// @notice Offer on behalf of a contributor that signed `Offer(commitment, price, paidLimit, keyHash)`. Anyone
+    ///         may call.
     /// @dev The signature has no index, so that an author can sign before the commit. It is valid for every submission
     ///      with this commitment, so a new price needs a new salt.
     function offerFor(
@@ -120,17 +125,17 @@ interface IModelSubmission is IDepositStop {
         uint32 index,
         string calldata parametersCid,
         bytes32 salt,
-        uint96 price,
-        bytes32 keyHash,
+        OfferTerms calldata terms,
         bytes calldata signature
     ) external;
 
     /// @notice Reveal a plain model and open its task, once the submission is the head. Only the contributor and
     ///         `holdout` may call.
     /// @dev Reverts unless the task opens in the same call, so that a model never becomes public without being
-    ///      evaluated. It does not open while the champion's key is missing. Also reverts if the same transaction made
-    ///      a commit outside a competition. Behind a gate, the reveal period of `revealBlocks` starts with the
-    ///      `HeadWaits` event. In a sealed project, it is the time to offer.
+    ///      evaluated. It does not open while the champion's key is missing, or the pool holds less than
+    ///      `maxReward`. Also reverts if the same transaction made a commit outside a competition. Behind a gate, the
+    ///      reveal period of `revealBlocks` starts with the `HeadWaits` event. In a sealed project, it is the time to
+    ///      offer.
     function reveal(uint256 projectId, uint32 index, string calldata parametersCid, bytes32 salt) external;
 
     /// @notice Reveal on behalf of a contributor that signed `Reveal(commitment, submissionIndex)`. Anyone may call, so
@@ -144,8 +149,8 @@ interface IModelSubmission is IDepositStop {
     ) external;
 
     /// @notice Abandon an overtaken submission at the head of the queue without revealing it. Contributor only.
-    /// @dev The outcome is UNREVEALED, and one fee goes to the treasury. If the project is suspended or cannot pay, the
-    ///      outcome is CANCELLED, which is free.
+    /// @dev The outcome is UNREVEALED, and one fee goes to the treasury. If the project is suspended or cannot pay
+    ///      `maxReward`, the outcome is CANCELLED, which is free.
     function forfeit(uint256 projectId, uint32 index) external;
 
     /// @notice Prepay further tasks for a pending challenger, at one fee each. In a sealed project, only the
@@ -163,8 +168,9 @@ interface IModelSubmission is IDepositStop {
     /// @notice Move a project's queue forward: open the head's task, start its timeout, or end the head once the
     ///         timeout has passed. Anyone may call.
     /// @dev Opening a task reserves `maxReward` and the fee, so a winner can always be paid. If the pool or the budget
-    ///      cannot cover them, the head is CANCELLED. Every state of the head has a timeout, which for EVALUATING is
-    ///      the task's deadline. The other timeouts restart when the head's `Need` changes, and after each pause.
+    ///      cannot cover them, the head is CANCELLED. An offer in a CAPPED project reserves what the pool has left,
+    ///      if that is less. Every state of the head has a timeout, which for EVALUATING is the task's deadline. The
+    ///      other timeouts restart when the head's `Need` changes, and after each pause.
     /// @return steps The number of steps performed, or 0 if there was nothing to do.
     function advance(uint256 projectId, uint256 maxSteps) external returns (uint256 steps);
 
@@ -177,7 +183,7 @@ interface IModelSubmission is IDepositStop {
     /// @notice Undo a win whose key has been missing for KEY_BLOCKS. Anyone may call. The reward returns to the pool,
     ///         the previous champion is restored, and nobody is slashed.
     /// @dev Wins are undone in their order. Those that built on an undone win can be undone at once, and a task that is
-    ///      running cannot win. Their models stay secret.
+    ///      running cannot win, so the budget pays its fee. Their models stay secret.
     function undoWin(uint256 projectId, uint32 index) external;
 
     /// @notice Credit a withheld reward once it can no longer be disputed, or the resolver has not ruled in time.
@@ -265,6 +271,10 @@ interface IModelSubmission is IDepositStop {
     /// @notice Return a submission's offer, or all zeros if it has none.
     function getOffer(uint256 projectId, uint32 index) external view returns (Offer memory);
 
+    /// @notice Return the rewards paid when the task with this `k` opened, and the part of the pool that it reserved.
+    /// @dev Both are zero if rewards are FIXED, or the project has a gate.
+    function taskFundsOf(uint256 projectId, uint32 k) external view returns (TaskFunds memory);
+
     /// @notice Return the id of a submission's latest task, or zero if none was opened.
     function latestTaskOf(uint256 projectId, uint32 index) external view returns (bytes32);
 
@@ -286,7 +296,7 @@ interface IModelSubmission is IDepositStop {
     function nonceOf(address account) external view returns (uint256);
 
     /// @notice Return how many submissions the pool and the budget can still pay for, besides any that is being
-    ///         evaluated.
+    ///         evaluated. A CAPPED pool sets no limit while it has the smallest reward left.
     function coveredEntries(uint256 projectId) external view returns (uint256);
 
     /// @notice Return what the head was waiting for at the last `advance`, and the last block before it times out.
@@ -336,6 +346,17 @@ interface IModelSubmission is IDepositStop {
     event SubmissionRevealed(uint256 indexed projectId, uint32 indexed index, string parametersCid);
     event SubmissionOffered(uint256 indexed projectId, uint32 indexed index, uint96 price, bytes32 keyHash);
     event HeadWaits(uint256 indexed projectId, uint32 indexed index, Need need, uint256 until);
+    /// @notice Other wins have left too little for a submission. Its `SubmissionSettled` follows, as CANCELLED.
+    ///         `price` and `paidLimit` are those of its offer, or zero if it has none.
+    event SubmissionReturned(
+        uint256 indexed projectId,
+        uint32 indexed index,
+        uint32 championIndex,
+        uint96 rewardsPaid,
+        uint96 remainder,
+        uint96 price,
+        uint96 paidLimit
+    );
     event SubmissionReopened(uint256 indexed projectId, uint32 indexed index);
     event SubmissionExtended(uint256 indexed projectId, uint32 indexed index, uint8 tasks);
     event SubmissionSettled(
@@ -391,6 +412,7 @@ interface IModelSubmission is IDepositStop {
     error TooManyPending(uint256 maximum);
     error TooManyPendingOfAccount(uint256 maximum);
     error NotSealed(uint256 projectId);
+    error OfferOutdated(uint96 rewardsPaid, uint96 largestReward);
     error NoKeyAwaited(uint256 projectId, uint32 index);
     error KeyMissing(uint32 index);
     error WrongKey();

@@ -2,7 +2,7 @@
 pragma solidity ^0.8.30;
 
 import {IModelSubmission} from "../interfaces/IModelSubmission.sol";
-import {Offer, ProjectStatus, RewardRule, Submission, WithheldReward} from "./Types.sol";
+import {ProjectStatus, RewardRule, Submission, TaskFunds, WithheldReward} from "./Types.sol";
 
 // Storage layout of ModelSubmission. New storage words dominate a transaction's gas, so fields are packed tightly.
 
@@ -82,10 +82,21 @@ struct ProjectEntry {
     uint32 overtakenBelow; // submissions with a lower index were committed before the champion last changed
     uint40 metadataChangedAt; // a block number
     uint32 undoneBelow; // tasks with a lower `k` were opened before a win was last undone
+    uint40 staleUntil; // a commit before this block may have been prepared without knowing of the latest win
     mapping(uint32 index => Extension) extensions;
     Guarantee guarantee;
     mapping(uint32 index => uint8) missedTasks; // counted only under a guarantee
-    mapping(uint32 index => Offer) offers;
+    mapping(uint32 index => OfferRecord) offers;
+    mapping(uint32 k => TaskFunds) funds; // only if rewards depend on the gain, and the project has no gate
+}
+
+/// The stored form of an `Offer`.
+struct OfferRecord {
+    uint96 price;
+    uint96 paidLimit;
+    uint64 offeredAt;
+    bytes32 keyHash;
+    bytes32 key;
 }
 
 /// The terms of a version 2 competition, which Holdout sets. `idleBlocks` is zero in all other projects.

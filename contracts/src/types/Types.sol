@@ -57,7 +57,8 @@ enum TaskStatus {
 
 /// FIXED pays `maxReward`; LINEAR pays `min(maxReward, guaranteed + rewardRate × gainLowerBound)`. Only a competition
 /// can have a guaranteed part. CAPPED pays as LINEAR does, but after any win except the first, all rewards total at most
-/// `rewardRate × (challengerScore − baselineScore) + maxReward / 10`.
+/// `rewardRate × (challengerScore − baselineScore) + maxReward / 10`. A CAPPED win also earns at most what the pool has
+/// left, whereas the other rules score a model only while the pool holds `maxReward`.
 enum RewardRule {
     FIXED,
     LINEAR,
@@ -258,7 +259,8 @@ struct ProjectParams {
 ///
 /// `head` is the first submission that is not final. `evaluated` counts the challengers' tasks opened so far, and so is
 /// the next task's k. Commits are rejected from block `openUntil` on. `termsHash` is `Digests.termsHash` of the
-/// published terms. `baselineScore` and `rewardsPaid` are not recorded for FIXED rewards.
+/// published terms. `baselineScore` and `rewardsPaid` are not recorded for FIXED rewards. `reserved` is the part of the
+/// pool that the running task can win, and is not in `poolFree`.
 struct Project {
     ProjectStatus status;
     address owner;
@@ -290,6 +292,7 @@ struct Project {
     uint40 openUntil;
     bool ownerPaysMisses;
     bytes32 termsHash;
+    uint96 reserved;
 }
 
 /// A submission, in two words. Before the reveal, `since` is the block of the commit and `content` is the commitment.
@@ -309,12 +312,27 @@ struct Submission {
 
 /// The terms on which a sealed model is sold, or all zeros for a plain model. A reward below `price` is a miss, unless
 /// rewards are FIXED. `offeredAt` is a block number. `key` decrypts the model, and is zero until it has been published
-/// after a win. `keyHash` is its SHA-256.
+/// after a win. `keyHash` is its SHA-256. The offer is returned unscored if the project's `rewardsPaid` exceeds
+/// `paidLimit` at its turn.
 struct Offer {
     uint96 price;
     uint64 offeredAt;
     bytes32 keyHash;
     bytes32 key;
+    uint96 paidLimit;
+}
+
+/// The fields of an `Offer` that its contributor chooses.
+struct OfferTerms {
+    uint96 price;
+    uint96 paidLimit;
+    bytes32 keyHash;
+}
+
+/// A project's `rewardsPaid` when a task opened, and the part of the pool that the task reserved.
+struct TaskFunds {
+    uint96 rewardsPaid;
+    uint96 reserved;
 }
 
 /// An operator's X25519 public key and the block of its publication, which is zero if there is none.

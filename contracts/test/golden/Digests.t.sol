@@ -2,7 +2,7 @@
 pragma solidity ^0.8.30;
 
 import {Digests} from "../../src/libraries/Digests.sol";
-import {Code, Evaluation, Terms} from "../../src/types/Types.sol";
+import {Code, Evaluation, OfferTerms, Terms} from "../../src/types/Types.sol";
 import {Golden} from "../support/Golden.sol";
 
 /// @dev `tests/golden/core/test_digests.py` checks Python against the same `tests/golden/digests.json`.
@@ -101,14 +101,15 @@ contract DigestsGoldenTest is Golden {
     }
 
     function test_offer_digest_matches_the_golden_vectors() public view {
-        for (uint256 i = 0; i < countOf("offer"); ++i) {
-            bytes32 digest = Digests.offerDigest(
-                separatorAt("offer", i),
-                word("offer", i, "commitment"),
-                uint96(number("offer", i, "price")),
-                word("offer", i, "keyHash")
-            );
-            assertEq(digest, word("offer", i, "digest"));
+        for (uint256 i = 0; i < countOf("limitedOffer"); ++i) {
+            OfferTerms memory terms = OfferTerms({
+                price: uint96(number("limitedOffer", i, "price")),
+                paidLimit: uint96(number("limitedOffer", i, "paidLimit")),
+                keyHash: word("limitedOffer", i, "keyHash")
+            });
+            bytes32 digest =
+                Digests.offerDigest(separatorAt("limitedOffer", i), word("limitedOffer", i, "commitment"), terms);
+            assertEq(digest, word("limitedOffer", i, "digest"));
         }
     }
 
@@ -214,6 +215,27 @@ contract DigestsGoldenTest is Golden {
             bytes32 root =
                 Digests.inputRootWithData(word("inputWithData", i, "inputRoot"), word("inputWithData", i, "data"));
             assertEq(root, word("inputWithData", i, "digest"));
+        }
+    }
+
+    function test_inputWithRewards_digest_matches_the_golden_vectors() public view {
+        for (uint256 i = 0; i < countOf("inputWithRewards"); ++i) {
+            bytes32 root = Digests.inputRootWithRewards(
+                word("inputWithRewards", i, "inputRoot"),
+                uint96(number("inputWithRewards", i, "rewardsPaid")),
+                uint96(number("inputWithRewards", i, "rewardRate")),
+                int64(uint64(number("inputWithRewards", i, "minGain")))
+            );
+            assertEq(root, word("inputWithRewards", i, "digest"));
+        }
+    }
+
+    function test_inputWithEntries_digest_matches_the_golden_vectors() public view {
+        for (uint256 i = 0; i < countOf("inputWithEntries"); ++i) {
+            bytes32 root = Digests.inputRootWithEntries(
+                word("inputWithEntries", i, "inputRoot"), uint32(number("inputWithEntries", i, "entries"))
+            );
+            assertEq(root, word("inputWithEntries", i, "digest"));
         }
     }
 

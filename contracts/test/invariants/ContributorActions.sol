@@ -6,7 +6,7 @@ import {SafeCast} from "@openzeppelin/contracts/utils/math/SafeCast.sol";
 import {IAttestationCenter} from "../../src/interfaces/IAttestationCenter.sol";
 import {IModelSubmission} from "../../src/interfaces/IModelSubmission.sol";
 import {Digests} from "../../src/libraries/Digests.sol";
-import {ProjectStatus, RewardStatus, Submission, SubmissionStatus} from "../../src/types/Types.sol";
+import {OfferTerms, ProjectStatus, RewardStatus, Submission, SubmissionStatus} from "../../src/types/Types.sol";
 import {OwnerActions} from "./OwnerActions.sol";
 
 /// @dev Actions of contributors and disputers. When it is paid, one contributor reverts, one burns all gas and one
@@ -181,32 +181,40 @@ abstract contract ContributorActions is OwnerActions {
 
     /// @dev Invariant 8: neither a pause nor a lack of funds or operators blocks an offer.
     function offer(uint256 id, uint32 index, address account, uint256 seed) private {
-        uint256 price = chance(seed, 7, 2) ? 0 : draw(seed, 8, 1, books[id].maxReward + 1);
+        OfferTerms memory terms = drawTerms(id, index, seed);
         bool isDue = gatedUntil[id] == 0 && submissionAt(id, index).status == SubmissionStatus.COMMITTED;
         bool isAuthor = account == author;
-        bytes memory call = offerCall(id, index, SafeCast.toUint96(price), isAuthor);
+        bytes memory call = offerCall(id, index, terms, isAuthor);
         (bool succeeded,) = attempt(isAuthor ? outsider : account, address(submissions), 0, call);
         if (succeeded != isDue) blame(8, "offering a submission");
         if (!succeeded) return;
-        sales[id][index] = Sale(price, true);
+        sales[id][index] = Sale(terms.price, true);
         mark(index == books[id].head ? "offered at the head" : "offered in the queue");
         sync(id);
     }
 
-    /// @dev Encode an `offer` call, or an `offerFor` call with the author's signature.
-    function offerCall(uint256 id, uint32 index, uint96 price, bool isAuthor) private view returns (bytes memory) {
-        uint256 salt = salts[id][index];
-        bytes32 keyHash = sha256(abi.encode(keyOf(id, index)));
-        if (!isAuthor) {
-            return abi.encodeCall(IModelSubmission.offer, (id, index, cidOf(salt), bytes32(salt), price, keyHash));
-        }
-        bytes memory consent = signOffer(commitmentBy(author, id, salt), price, keyHash);
-        return
-            abi.encodeCall(IModelSubmission.offerFor, (id, index, cidOf(salt), bytes32(salt), price, keyHash, consent));
+    /// @dev The limit is never below the rewards so far, but later wins often exceed it.
+    function drawTerms(uint256 id, uint32 index, uint256 seed) private view returns (OfferTerms memory) {
+        uint256 price = chance(seed, 7, 2) ? 0 : draw(seed, 8, 1, books[id].maxReward + 1);
+        uint256 room = chance(seed, 9, 2) ? 0 : draw(seed, 10, 0, 4 * books[id].maxReward);
+        uint96 paidLimit = SafeCast.toUint96(books[id].rewardsPaid + room);
+        return OfferTerms(SafeCast.toUint96(price), paidLimit, sha256(abi.encode(keyOf(id, index))));
     }
 
-    function signOffer(bytes32 commitment, uint96 price, bytes32 keyHash) private view returns (bytes memory) {
-        return signEcdsa(AUTHOR_KEY, Digests.offerDigest(separatorOf(address(submissions)), commitment, price, keyHash));
+    /// @dev Encode an `offer` call, or an `offerFor` call with the author's signature.
+    function offerCall(uint256 id, uint32 index, OfferTerms memory terms, bool isAuthor)
+        private
+        view
+        returns (bytes memory)
+    {
+        uint256 salt = salts[id][index];
+        if (!isAuthor) return abi.encodeCall(IModelSubmission.offer, (id, index, cidOf(salt), bytes32(salt), terms));
+        bytes memory consent = signOffer(commitmentBy(author, id, salt), terms);
+        return abi.encodeCall(IModelSubmission.offerFor, (id, index, cidOf(salt), bytes32(salt), terms, consent));
+    }
+
+    function signOffer(bytes32 commitment, OfferTerms memory terms) private view returns (bytes memory) {
+        return signEcdsa(AUTHOR_KEY, Digests.offerDigest(separatorOf(address(submissions)), commitment, terms));
     }
 
     function commitForCall(uint256 id, address payer, uint256 salt) private view returns (bytes memory) {

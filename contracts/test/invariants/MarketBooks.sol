@@ -108,6 +108,10 @@ abstract contract MarketBooks is StakeBooks {
         if (outcome == Outcome.EVALUATOR_FAILED) noteSuspension(id);
         address payer = payers[id][index];
         if (payer == address(0)) payer = submission.contributor;
+        if ((outcome == Outcome.NOT_IMPROVED || outcome == Outcome.WORSE) && submission.k < book.undoneBelow) {
+            book.budget -= book.fee;
+            return credit(payer, book.token, book.bond);
+        }
         if (!costsOneFee(id, index, outcome)) return noteBond(book, payer, outcome);
         credit(payer, book.token, book.bond - book.fee);
         if (outcome == Outcome.UNREVEALED) credit(treasury, book.token, book.fee);

@@ -110,10 +110,12 @@ contract OffersCampaign is MarketTest {
         int64 score = project.championScore + drawScore(seed, -1_000, 4_000);
         int64 gain = drawScore(seed, -1_000, 5_000);
         uint256 before = creditOf(alice);
-        settleHead(projectId, draw(seed, 0, 9) == 0 ? Code(draw(seed, 2, 3)) : Code.VALID, score - gain, score, gain);
+        Code code = draw(seed, 0, 9) == 0 ? Code(draw(seed, 2, 3)) : Code.VALID;
+        settleHead(projectId, code, score - gain, score, gain);
 
         bool hasWon = market.getSubmission(projectId, project.head).outcome == Outcome.IMPROVED;
-        uint256 refund = hasWon ? BOND : BOND - FEE;
+        bool wasHopeless = code == Code.VALID && isUndone(sales[projectId][project.head].rival);
+        uint256 refund = hasWon || wasHopeless ? BOND : BOND - FEE;
         assertEq(creditOf(alice) - before, refund);
         refunds += refund;
         if (!hasWon) return;
@@ -141,6 +143,11 @@ contract OffersCampaign is MarketTest {
         for (uint256 i = 0; i < count && market.withheldReward(projectId, index).status == RewardStatus.NONE; ++i) {
             index = (index + 1) % count;
         }
+    }
+
+    /// @dev Return whether this win, or one that it built on, has been undone.
+    function isUndone(uint32 index) private view returns (bool) {
+        return index != 0 && (sales[projectId][index].isUndone || isUndone(sales[projectId][index].rival));
     }
 
     function isRunning() private view returns (bool) {

@@ -8,7 +8,7 @@ import {OfferDesk} from "../../src/OfferDesk.sol";
 import {ProjectDesk} from "../../src/ProjectDesk.sol";
 import {IModelSubmission} from "../../src/interfaces/IModelSubmission.sol";
 import {Digests} from "../../src/libraries/Digests.sol";
-import {Evaluation, ProjectParams, RewardRule, SealedSet} from "../../src/types/Types.sol";
+import {Evaluation, OfferTerms, ProjectParams, RewardRule, SealedSet} from "../../src/types/Types.sol";
 import {AttestationFixture} from "./AttestationFixture.sol";
 import {defaultRules} from "./NetworkRules.sol";
 
@@ -146,7 +146,7 @@ abstract contract FlowTest is AttestationFixture {
     function offer(uint32 index, string memory cid, bytes32 key) internal {
         bytes32 keyHash = sha256(abi.encode(key));
         vm.prank(contributor);
-        submissions.offer(1, index, cid, SALT, REWARD / 2, keyHash);
+        submissions.offer(1, index, cid, SALT, OfferTerms(REWARD / 2, type(uint96).max, keyHash));
     }
 
     function taskIdOf(uint32 index, uint8 opening) internal view returns (bytes32) {

@@ -17,6 +17,7 @@ import {
     Code,
     Evaluation,
     FeeShare,
+    OfferTerms,
     Outcome,
     Project,
     ProjectParams,
@@ -82,6 +83,8 @@ abstract contract MarketTest is Test {
     bytes32 internal constant KEY = "key";
     bytes32 internal constant KEY_HASH = 0x7ab8cec04a4caa80981c6408548800d785842a203f998274a4b44cc3aa2015db; // of KEY
     uint256 internal constant KEY_BLOCKS = 3_600;
+    uint256 internal constant STALE_BLOCKS = 300;
+    uint96 internal constant NO_LIMIT = type(uint96).max;
 
     Administration internal administration;
     ModelSubmission internal market;
@@ -285,8 +288,12 @@ abstract contract MarketTest is Test {
     }
 
     function offer(uint40 projectId, uint32 index, address contributor, uint96 price) internal {
+        offer(projectId, index, contributor, price, NO_LIMIT);
+    }
+
+    function offer(uint40 projectId, uint32 index, address contributor, uint96 price, uint96 paidLimit) internal {
         vm.prank(contributor);
-        market.offer(projectId, index, BETTER, SALT, price, KEY_HASH);
+        market.offer(projectId, index, BETTER, SALT, OfferTerms(price, paidLimit, KEY_HASH));
     }
 
     /// @dev Commit and offer. The submission is EVALUATING then, unless another one is pending.

@@ -87,7 +87,7 @@ contract HoldoutOwnersTest is HoldoutTest {
         TaskRequest memory request = center.requests()[1];
         bytes32 terms = market.getProject(projectId).termsHash;
         bytes32 root = Digests.inputRoot(request.taskId, terms, terms, keccak256(bytes(BETTER)), 0);
-        assertEq(request.inputRoot, Digests.inputRootWithData(root, TEST_SET));
+        assertEq(request.inputRoot, Digests.inputRootWithEntries(Digests.inputRootWithData(root, TEST_SET), 3));
     }
 
     function test_reward_for_a_gain_above_the_claim_is_rate_times_gain_up_to_the_maximum() public {

@@ -44,6 +44,15 @@ contract InvitationsTest is PrizeTest {
         holdout.choose(id, address(this), list("b"), 1, "", none);
     }
 
+    function test_only_the_entries_that_count_are_counted() public {
+        choose(list("a", "b"), 1);
+        assertEq(holdout.entryCountOf(id), 2);
+        choose(list("c", "a"), 2);
+        assertEq(holdout.entryCountOf(id), 2);
+        choose(list("b"), 3);
+        assertEq(holdout.detailsOf(id).entries, 1);
+    }
+
     function test_code_admits_only_the_first_account_that_it_signed() public {
         vm.expectRevert(abi.encodeWithSelector(IModelSubmission.BadSignature.selector, vm.addr(CODE_KEY)));
         holdout.choose(id, address(this), list("a"), 1, "", admit(HOST_KEY, author));

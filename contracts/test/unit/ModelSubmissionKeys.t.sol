@@ -212,7 +212,7 @@ contract ModelSubmissionKeysTest is MarketTest {
         _undoFirst();
         settleHead(id, Code.VALID, STEP, 2 * STEP, STEP);
         assertFinal(id, index, Outcome.NOT_IMPROVED);
-        assertEq(creditOf(bob), BOND - FEE);
+        assertEq(creditOf(bob), BOND);
         _assertChampion(0, 0);
     }
 

@@ -4,7 +4,7 @@ pragma solidity ^0.8.30;
 import {IModelSubmission} from "../../src/interfaces/IModelSubmission.sol";
 import {Digests} from "../../src/libraries/Digests.sol";
 import {Need} from "../../src/types/Market.sol";
-import {Code, Offer, Outcome, ProjectParams, RewardRule, SubmissionStatus} from "../../src/types/Types.sol";
+import {Code, Offer, OfferTerms, Outcome, ProjectParams, RewardRule, SubmissionStatus} from "../../src/types/Types.sol";
 import {FakeAttestationCenter} from "../support/FakeAttestationCenter.sol";
 import {MarketTest} from "../support/MarketTest.sol";
 
@@ -34,13 +34,13 @@ contract ModelSubmissionOffersTest is MarketTest {
         assertStatus(id, index, SubmissionStatus.EVALUATING);
         assertEq(market.getSubmission(id, index).since, START + 3);
         assertEq(market.getSubmission(id, index).content, keccak256(bytes(BETTER)));
-        assertEq(abi.encode(market.getOffer(id, index)), abi.encode(Offer(PRICE, START + 3, KEY_HASH, 0)));
+        assertEq(abi.encode(market.getOffer(id, index)), abi.encode(Offer(PRICE, START + 3, KEY_HASH, 0, NO_LIMIT)));
         assertSolvent();
     }
 
     function test_plain_model_has_no_offer() public {
         uint32 index = submit(id, alice, BETTER);
-        assertEq(abi.encode(market.getOffer(id, index)), abi.encode(Offer(0, 0, 0, 0)));
+        assertEq(abi.encode(market.getOffer(id, index)), abi.encode(Offer(0, 0, 0, 0, 0)));
     }
 
     function test_contributor_who_leaves_after_its_offer_is_evaluated_in_order_and_paid() public {
@@ -71,13 +71,13 @@ contract ModelSubmissionOffersTest is MarketTest {
         uint32 index = commit(id, alice, BETTER);
         vm.startPrank(alice);
         vm.expectRevert(IModelSubmission.WrongCommitment.selector);
-        market.offer(id, index, BETTER, "other", 0, KEY_HASH);
+        market.offer(id, index, BETTER, "other", OfferTerms(0, NO_LIMIT, KEY_HASH));
         vm.expectRevert(IModelSubmission.BadCid.selector);
-        market.offer(id, index, "no cid", SALT, 0, KEY_HASH);
+        market.offer(id, index, "no cid", SALT, OfferTerms(0, NO_LIMIT, KEY_HASH));
         vm.expectRevert(abi.encodeWithSelector(IModelSubmission.SubmissionNotCommitted.selector, index + 1));
-        market.offer(id, index + 1, BETTER, SALT, 0, KEY_HASH);
+        market.offer(id, index + 1, BETTER, SALT, OfferTerms(0, NO_LIMIT, KEY_HASH));
         vm.expectRevert(abi.encodeWithSelector(IModelSubmission.UnknownProject.selector, id + 1));
-        market.offer(id + 1, index, BETTER, SALT, 0, KEY_HASH);
+        market.offer(id + 1, index, BETTER, SALT, OfferTerms(0, NO_LIMIT, KEY_HASH));
     }
 
     function test_offer_rejects_a_hash_whose_key_could_not_be_published() public {
@@ -86,7 +86,7 @@ contract ModelSubmissionOffersTest is MarketTest {
         for (uint256 i = 0; i < hashes.length; ++i) {
             vm.expectRevert(abi.encodeWithSelector(IModelSubmission.BadParameter.selector, "keyHash"));
             vm.prank(alice);
-            market.offer(id, index, BETTER, SALT, 0, hashes[i]);
+            market.offer(id, index, BETTER, SALT, OfferTerms(0, NO_LIMIT, hashes[i]));
         }
     }
 
@@ -155,22 +155,25 @@ contract ModelSubmissionOffersTest is MarketTest {
         fund(author, token);
         bytes32 commitment = commitmentOf(id, author, BETTER);
         bytes32 separator = separatorOn(block.chainid, address(market));
-        bytes memory signature = signEcdsa(AUTHOR_KEY, Digests.offerDigest(separator, commitment, PRICE, KEY_HASH));
+        bytes memory signature =
+            signEcdsa(AUTHOR_KEY, Digests.offerDigest(separator, commitment, OfferTerms(PRICE, NO_LIMIT, KEY_HASH)));
         uint32 index = commit(id, author, BETTER);
         bytes memory ofReveal = signEcdsa(AUTHOR_KEY, Digests.revealDigest(separator, commitment, index));
         bytes memory bad = abi.encodeWithSelector(IModelSubmission.BadSignature.selector, author);
         skipBlocks(1);
 
         vm.expectRevert(bad);
-        market.offerFor(id, index, BETTER, SALT, PRICE - 1, KEY_HASH, signature);
+        market.offerFor(id, index, BETTER, SALT, OfferTerms(PRICE - 1, NO_LIMIT, KEY_HASH), signature);
         vm.expectRevert(bad);
-        market.offerFor(id, index, BETTER, SALT, PRICE, "other", signature);
+        market.offerFor(id, index, BETTER, SALT, OfferTerms(PRICE, NO_LIMIT, "other"), signature);
         vm.expectRevert(bad);
-        market.offerFor(id, index, BETTER, SALT, PRICE, KEY_HASH, ofReveal);
+        market.offerFor(id, index, BETTER, SALT, OfferTerms(PRICE, NO_LIMIT, KEY_HASH), ofReveal);
+        vm.expectRevert(bad);
+        market.offerFor(id, index, BETTER, SALT, OfferTerms(PRICE, 0, KEY_HASH), signature);
         vm.expectRevert(bad);
         market.revealFor(id, index, BETTER, SALT, signature); // would drop the price
 
-        market.offerFor(id, index, BETTER, SALT, PRICE, KEY_HASH, signature);
+        market.offerFor(id, index, BETTER, SALT, OfferTerms(PRICE, NO_LIMIT, KEY_HASH), signature);
         assertStatus(id, index, SubmissionStatus.EVALUATING);
         assertEq(market.getOffer(id, index).price, PRICE);
     }
@@ -309,7 +312,7 @@ contract ModelSubmissionOffersTest is MarketTest {
     function test_direct_calls_of_the_desk_revert() public {
         bytes memory unknown = abi.encodeWithSelector(IModelSubmission.UnknownProject.selector, id);
         vm.expectRevert(unknown);
-        offerDesk.offer(id, 1, BETTER, SALT, 0, KEY_HASH);
+        offerDesk.offer(id, 1, BETTER, SALT, OfferTerms(0, NO_LIMIT, KEY_HASH));
         vm.expectRevert(unknown);
         offerDesk.publishKey(id, 1, KEY);
         vm.expectRevert(unknown);

@@ -77,7 +77,8 @@ contract ModelSubmissionProjectsTest is MarketTest {
             disputeBlocks: DISPUTE_BLOCKS,
             openUntil: OPEN_UNTIL,
             ownerPaysMisses: true,
-            termsHash: Digests.termsHash(terms)
+            termsHash: Digests.termsHash(terms),
+            reserved: 0
         });
         assertEq(abi.encode(market.getProject(projectId)), abi.encode(expected));
         (address paidIn, uint96 fee) = market.feeOf(projectId);

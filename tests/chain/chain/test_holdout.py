@@ -98,7 +98,7 @@ async def test_competition_that_is_opened_without_a_guarantee_has_no_check(marke
     competition = await enter_without_check(market)
 
     assert await read_role(market) == (True, TaskKind.OTHER)
-    assert (await competition.fetch()).details == Details(version=1, has_entries=True)
+    assert (await competition.fetch()).details == Details(version=1, has_entries=True, entries=1)
     rules = await competition.reader.fetch_rules(competition.project_id)
     assert rules.max_attempts == market.record.parameters.competition_attempts
 

@@ -18,13 +18,15 @@ from tests.kit.chain.market import (
     make_params,
 )
 from tests.kit.chain.releases import on_unsealed_contracts
+from zarathustra.chain.contract_releases import EIGHTH, NEWEST
 from zarathustra.chain.operator_keys import OperatorKeysContract, get_key_domain
 from zarathustra.chain.sending.transactions import Sender
 from zarathustra.chain.stored import RewardStatus
-from zarathustra.core.digests import Domain, offer_digest
+from zarathustra.core.digests import Domain, TaskRewards, offer_digest
 from zarathustra.core.errors import Invalid, Retry
-from zarathustra.core.project import KEY_BLOCKS, MIN_TURN_BLOCKS, Offer
+from zarathustra.core.project import KEY_BLOCKS, MIN_TURN_BLOCKS, Offer, RewardRule
 from zarathustra.core.quorum import MIN_QUORUM_BPS
+from zarathustra.core.returned_offers import NO_LIMIT
 from zarathustra.core.sealing import LATE_KEY_BLOCKS, Recipients
 from zarathustra.formats.sealed_model import derive_operator_key, hash_key, open_model
 from zarathustra.signing.ecdsa import sign_digest
@@ -45,7 +47,7 @@ async def test_winner_is_paid_once_its_key_is_published(market):
     project_id = await open_project(market)
     assert await market.reader.fetch_is_sealed(project_id)
     sealed = await market.commit_and_offer(project_id, b"weights", price=7)
-    offer = Offer(7, hash_key(sealed.key), None, await market.tasks.fetch_block_number())
+    offer = Offer(7, hash_key(sealed.key), None, await market.tasks.fetch_block_number(), NO_LIMIT)
     assert await market.reader.fetch_offer(project_id, sealed.index) == offer
 
     await market.certify(IMPROVED)
@@ -59,19 +61,40 @@ async def test_winner_is_paid_once_its_key_is_published(market):
     assert open_model(sealed.file, (await market.reader.fetch_offer(project_id, sealed.index)).key) == b"weights"
 
 
-async def test_signed_offer_is_bound_to_its_price(market):
+@pytest.mark.parametrize(
+    ("market", "limit"), [(NEWEST, 5), (EIGHTH, None)], ids=["newest", "0.12.0"], indirect=["market"]
+)
+async def test_signed_offer_is_bound_to_its_terms(market, limit):
     project_id = await open_project(market)
     committed, key_hash = market.build_commitment(project_id, "bafksealed"), hash_key(b"k" * 32)
     index = await market.contributor_market.commit(project_id, committed, value=BOND)
     domain = Domain(market.deployment.chain_id, market.deployment.model_submission)
-    signature = sign_digest(ACCOUNTS[CONTRIBUTOR], offer_digest(domain, committed, 9, key_hash))
-    place, terms = (project_id, index, "bafksealed", SALT), {"key_hash": key_hash, "signature": signature}
+    signature = sign_digest(ACCOUNTS[CONTRIBUTOR], offer_digest(domain, committed, 9, key_hash, limit))
+    place = (project_id, index, "bafksealed", SALT)
+    terms = {"key_hash": key_hash, "paid_limit": limit, "signature": signature}
 
     with pytest.raises(Invalid, match="reverted"):
         await market.owner_market.validate_offer(*place, price=8, **terms)
     await market.owner_market.offer(*place, price=9, **terms)
 
-    assert (await market.reader.fetch_offer(project_id, index)).price == 9
+    offer = await market.reader.fetch_offer(project_id, index)
+    assert (offer.price, offer.paid_limit) == (9, limit)
+
+
+async def test_task_keeps_the_rewards_of_its_opening_when_its_champion_is_undone(market):
+    params = replace(make_params(), reward_rule=RewardRule.CAPPED, reward_rate=10**9)
+    project_id = await market.owner_market.create_project(params)
+    assert (await market.open_task()).input.rewards is None
+    await market.certify(Verdict())
+    sealed = await market.win_sealed(project_id, b"first", IMPROVED, publishes_key=False)
+    await market.commit_and_offer(project_id, b"second")
+    await market.shorten_key_wait(project_id, sealed.index)
+    await market.owner_market.undo_win(project_id, sealed.index)
+
+    paid = params.reward_rate * IMPROVED.gain_lower_bound
+    expected = TaskRewards(params.parameters_cid, paid, params.reward_rate, params.min_gain)
+    assert (await market.open_task()).input.rewards == expected
+    assert (await market.reader.fetch_stored_project(project_id)).rewards_paid == 0
 
 
 async def test_key_reaches_no_node_unless_the_market_would_take_it(market, monkeypatch):

@@ -25,7 +25,7 @@ from tests.kit.chain.market import (
     open_market,
 )
 from tests.kit.paths import ROOT
-from zarathustra.chain.contract_releases import FIRST, MARKET_CONTRACTS, NEWEST, RELEASES, SEVENTH, SIXTH
+from zarathustra.chain.contract_releases import EIGHTH, FIRST, MARKET_CONTRACTS, NEWEST, RELEASES, SEVENTH, SIXTH
 from zarathustra.chain.deployments.deploy_parameters import TimelockParameters
 from zarathustra.chain.deployments.deployment import dump_record, load_record, parse_record
 from zarathustra.chain.governing.administration import fetch_min_fee
@@ -34,6 +34,7 @@ from zarathustra.chain.nodes.rpc import HttpRpc
 from zarathustra.chain.operator_keys import OperatorKeysReader
 from zarathustra.chain.sending.wallet import UserAccountSender
 from zarathustra.core.errors import Invalid
+from zarathustra.core.project import RewardRule
 from zarathustra.sdk.administration.folder_release import RELEASE_FILE
 from zarathustra.sdk.administration.new_market import add_newest_market
 from zarathustra.sdk.administration.private_chain import add_market
@@ -104,7 +105,8 @@ async def test_tokens_keep_their_fees_even_if_those_changed_after_an_abandoned_r
     "market",
     [
         pytest.param(release, id=release.name, marks=[] if release is SEVENTH else [pytest.mark.slow])
-        for release in RELEASES[1:-1]
+        for release in RELEASES[1:]
+        if not release.seals_models
     ],
     indirect=True,
 )
@@ -126,6 +128,25 @@ async def test_market_waits_for_a_quorum_of_keys_and_then_pays_a_sealed_model(an
     await market.certify(Verdict())
     await market.win_sealed(project_id, b"weights", IMPROVED)
     assert await market.reader.fetch_credit(market.contributor.address, bytes(20)) > make_params().max_reward
+
+
+@pytest.mark.parametrize("market", [EIGHTH], ids=["0.12.0"], indirect=True)
+async def test_upgraded_network_pays_a_remainder_only_in_its_new_market(anvil: Anvil, market: TestMarket) -> None:
+    one_reward = make_params().max_reward
+    rate = one_reward // IMPROVED.gain_lower_bound // 2
+    params = replace(make_params(), reward_rule=RewardRule.CAPPED, reward_rate=rate, pool=one_reward)
+    old = await market.owner_market.create_project(params)
+    await market.certify(Verdict())
+
+    added = await add_newest_market(NetworkFile((anvil.url,), "", market.record), KEY, poll_seconds=POLL_SECONDS)
+    market = open_market(market.rpc, parse_record(dump_record(added)))
+    new = await market.owner_market.create_project(params)
+    await market.certify(Verdict())
+
+    assert [market.deployment.get_release(project_id) for project_id in (old, new)] == [EIGHTH, NEWEST]
+    for project_id in (old, new):
+        await market.win_sealed(project_id, b"weights", IMPROVED)
+    assert [await market.reader.fetch_covered_entries(project_id) > 0 for project_id in (old, new)] == [False, True]
 
 
 @pytest.mark.parametrize("market", [FIRST], ids=["0.1.0"], indirect=True)

@@ -32,12 +32,16 @@ async def deploy_earlier(
         contract = release.load_abi(step.contract)
         code = contract.bytecode + encode_arguments(contract.constructor_inputs, step.arguments)
         blocks.append((await sender.send(Transaction(None, code))).receipt.block_number)
+    contracts = dict(await fetch_contracts(rpc, addresses))
+    gateways, operator_keys = contracts.pop(abi.GATEWAYS, None), contracts.pop(abi.OPERATOR_KEYS, None)
     return DeploymentRecord(
         chain_id=chain_id,
         deployer=sender.address,
         deployed_at=min(blocks),
-        contracts=await fetch_contracts(rpc, addresses),
+        contracts=contracts,
         parameters=parameters,
+        gateways=gateways,
+        operator_keys=operator_keys,
     )
 
 
@@ -45,6 +49,8 @@ def _plan_steps(release: Release, deployer: Address, nonce: int, parameters: Dep
     order = [name for name in NEWEST_ORDER if name in release.contracts]
     if isinstance(parameters.admin, TimelockParameters):
         order.insert(0, abi.TIMELOCK)
+    if release.seals_models:
+        order += [abi.GATEWAYS, abi.OPERATOR_KEYS]
     addresses = {name: compute_contract_address(deployer, nonce + step) for step, name in enumerate(order)}
     early = {FIRST: list_first_arguments, SECOND: list_second_arguments, THIRD: list_third_arguments}
     if release in early:
@@ -53,8 +59,10 @@ def _plan_steps(release: Release, deployer: Address, nonce: int, parameters: Dep
         newest = build_arguments(
             {abi.HOLDOUT_DESK: ZERO_ADDRESS, abi.OFFER_DESK: ZERO_ADDRESS, **addresses}, parameters
         )
-        *wiring, _offer_desk, limits, tokens = newest[abi.MODEL_SUBMISSION]
-        newest[abi.MODEL_SUBMISSION] = (*wiring, limits, tokens)
+        if not release.seals_models:
+            *wiring, _offer_desk, limits, tokens = newest[abi.MODEL_SUBMISSION]
+            newest[abi.MODEL_SUBMISSION] = (*wiring, limits, tokens)
+        newest |= {abi.GATEWAYS: (addresses[abi.GOVERNANCE],), abi.OPERATOR_KEYS: ()}
         arguments = {name: newest[name][: len(release.load_abi(name).constructor_inputs)] for name in order}
     return tuple(Step(name, nonce + step, addresses[name], arguments[name]) for step, name in enumerate(order))
 

@@ -7,7 +7,7 @@ import asyncio
 import hashlib
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from typing import Final
 
 from devnet.parts.anvil import Anvil
@@ -23,6 +23,7 @@ from zarathustra.chain.sending.transactions import Sender
 from zarathustra.core import digests
 from zarathustra.core.messages import CertificateIssued, EvaluationProposed
 from zarathustra.core.outcomes import Code
+from zarathustra.core.project import ProjectParams, RewardRule
 from zarathustra.core.task import Operator, Task, performer_of, turn_of
 from zarathustra.core.types import (
     Address,
@@ -70,6 +71,10 @@ TERMS: Final = Terms(
 )
 PARAMS: Final = build_params(
     TERMS, architecture=ARTEFACT, parameters=ARTEFACT, evaluator=ARTEFACT, metadata=ARTEFACT, head=BlockNumber(0)
+)
+# A default continuous project: its pool holds one reward, of which each win earns a fifth.
+CAPPED_PARAMS: Final = replace(
+    PARAMS, pool=PARAMS.max_reward, reward_rule=RewardRule.CAPPED, reward_rate=Wei(ETHER // 5 // GAIN)
 )
 
 
@@ -131,9 +136,9 @@ class Market:
         await self.owner.center.claim(next(iter(self.keys)), up_to)
         return await fetch_cost(self.rpc)
 
-    async def create_project(self) -> tuple[ProjectId, Cost]:
+    async def create_project(self, params: ProjectParams = PARAMS) -> tuple[ProjectId, Cost]:
         """Publish a project, which opens its baseline's task."""
-        project_id = await self.owner.market.create_project(PARAMS)
+        project_id = await self.owner.market.create_project(params)
         return project_id, await fetch_cost(self.rpc)
 
     async def settle(self, signers: int, *, gain: Micro) -> Cost:
@@ -221,10 +226,12 @@ class Contributor:
         await self.client.market.reveal(self.project_id, index, ARTEFACT, SALT)
         return await fetch_cost(self.market.rpc)
 
-    async def offer(self, index: SubmissionIndex) -> Cost:
+    async def offer(self, index: SubmissionIndex, paid_limit: Wei = Wei(ETHER)) -> Cost:
         """Offer the model as a sealed one, and return the gas cost."""
         key_hash = hashlib.sha256(MODEL_KEY).digest()
-        await self.client.market.offer(self.project_id, index, ARTEFACT, SALT, price=Wei(ETHER), key_hash=key_hash)
+        await self.client.market.offer(
+            self.project_id, index, ARTEFACT, SALT, price=Wei(ETHER // 20), key_hash=key_hash, paid_limit=paid_limit
+        )
         return await fetch_cost(self.market.rpc)
 
 
@@ -319,8 +326,8 @@ async def settle_project(market: Market, signers: int, single: dict[str, Cost]) 
 
 
 async def sell_sealed_models(market: Market, signers: int) -> dict[str, Cost]:
-    """Queue two offers in a new project, and let both win. Return the gas of each kind of transaction."""
-    project_id, _ = await market.create_project()
+    """Queue three offers in a capped project: two win, and one is overtaken. Return the gas of each transaction."""
+    project_id, _ = await market.create_project(CAPPED_PARAMS)
     await market.settle(signers, gain=Micro(0))
     first, second = SubmissionIndex(1), SubmissionIndex(2)
     costs = {}
@@ -329,10 +336,15 @@ async def sell_sealed_models(market: Market, signers: int) -> dict[str, Cost]:
         costs["offer, which opens the task"] = await contributor.offer(first)
         await contributor.commit()
         costs["offer, which waits in the queue"] = await contributor.offer(second)
+    async with open_contributor(market, project_id) as overtaken:
+        await overtaken.commit()
+        await overtaken.offer(SubmissionIndex(3), paid_limit=Wei(0))
     await market.settle(signers, gain=GAIN)
     await market.owner.market.publish_key(project_id, first, MODEL_KEY)
     costs["publishKey"] = await fetch_cost(market.rpc)
     await market.owner.market.advance_if_due(project_id)
     costs["advance, which opens an offer's task"] = await fetch_cost(market.rpc)
     costs["submitTask, a later sealed win"] = await market.settle(signers, gain=GAIN)
+    await market.owner.market.advance_if_due(project_id)
+    costs["advance, which returns an offer"] = await fetch_cost(market.rpc)
     return costs

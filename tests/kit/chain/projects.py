@@ -100,6 +100,7 @@ def store_project(node: ContractNode, params: ProjectParams | None = None, **cha
         "baseline_score": Micro(0),
         "rewards_paid": Wei(0),
         "terms_hash": terms_hash(published),
+        "reserved": 0,
     }
     shared = {one.name: getattr(published, one.name) for one in fields(StoredProject) if hasattr(published, one.name)}
     node.put_view(abi.MODEL_SUBMISSION, "getProject", PROJECT, value=StoredProject(**{**shared, **stored, **changes}))

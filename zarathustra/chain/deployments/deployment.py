@@ -50,13 +50,12 @@ from zarathustra.chain.deployments.deploy_parameters import (
     parse_count,
     parse_plain_parameters,
 )
-from zarathustra.chain.deployments.releases import DESKS, MARKET_CONTRACTS, Release, compute_gateways_code, find_release
+from zarathustra.chain.deployments.releases import DESKS, MARKET_CONTRACTS, Release, compute_add_on_hashes, find_release
 from zarathustra.chain.deployments.roles import Role, RoleHolders
 from zarathustra.chain.nodes.quantities import format_data
 from zarathustra.chain.port import Deployment, LaterMarket
 from zarathustra.core.config_files import decode_text, parse_json
 from zarathustra.core.errors import Invalid
-from zarathustra.core.keccak import keccak
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Address, BlockNumber
 from zarathustra.core.unknown_keys import NEARLY_THE_SAME, find_intended_key
@@ -153,9 +152,10 @@ class DeploymentRecord:
     def deployment(self) -> Deployment:
         """The addresses and release, as services and clients use them. Raises Invalid(WRONG_DEPLOYMENT)."""
         addresses = self.addresses
-        if self.gateways and self.gateways.code_hash != keccak(compute_gateways_code(addresses[abi.GOVERNANCE])):
+        governance = {"governance": addresses[abi.GOVERNANCE]}
+        if self.gateways and self.gateways.code_hash not in compute_add_on_hashes(abi.GATEWAYS, governance):
             raise Invalid(Reason.WRONG_DEPLOYMENT, "Gateways has unknown code, or belongs to another deployment")
-        if self.operator_keys and self.operator_keys.code_hash != keccak(abi.load_abi(abi.OPERATOR_KEYS).template.code):
+        if self.operator_keys and self.operator_keys.code_hash not in compute_add_on_hashes(abi.OPERATOR_KEYS, {}):
             raise Invalid(Reason.WRONG_DEPLOYMENT, "OperatorKeys has unknown code")
         return Deployment(
             chain_id=self.chain_id,

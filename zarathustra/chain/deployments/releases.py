@@ -4,7 +4,16 @@ from collections.abc import Mapping
 from typing import Final
 
 from zarathustra.chain import abi
-from zarathustra.chain.contract_releases import FIRST, MARKET_CONTRACTS, NEWEST, RELEASES, SECOND, THIRD, Release
+from zarathustra.chain.contract_releases import (
+    ADD_ON_FOLDERS,
+    FIRST,
+    MARKET_CONTRACTS,
+    NEWEST,
+    RELEASES,
+    SECOND,
+    THIRD,
+    Release,
+)
 from zarathustra.chain.deployments.deploy_parameters import DeploymentParameters
 from zarathustra.chain.deployments.immutables import Immutables, fill_template, list_immutables
 from zarathustra.core.errors import Invalid
@@ -48,9 +57,9 @@ def compute_codes(
     return {name: fill_template(release.load_abi(name).template, values[name]) for name in names}
 
 
-def compute_gateways_code(governance: Address) -> bytes:
-    """Return the runtime code of the Gateways contract of the deployment with this AvsGovernance."""
-    return fill_template(abi.load_abi(abi.GATEWAYS).template, {"governance": governance})
+def compute_add_on_hashes(contract: str, immutables: Immutables) -> set[bytes]:
+    """Return the code hashes that Gateways or OperatorKeys can have, one for each compiler that has built them."""
+    return {keccak(fill_template(abi.load_abi(contract, folder).template, immutables)) for folder in ADD_ON_FOLDERS}
 
 
 def find_desk(

@@ -44,6 +44,7 @@ OF_SUBMISSION: Final = (
     "SubmissionRevealed",
     "HeadWaits",
     "SubmissionReopened",
+    "SubmissionReturned",
     "SubmissionSettled",
 )
 OF_TASK: Final = ("TaskOpened", "TaskRejected", "TaskSubmitted", "TaskUnfinished", "TaskExpired")

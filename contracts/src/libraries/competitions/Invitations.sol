@@ -32,8 +32,8 @@ library Invitations {
         (bytes32 first, bytes32 second) = _unpack(commitments, self.slots);
         self.choices[author] = Choice(first, second, sequence);
 
-        if (old.first != first && old.first != second) self.entries[author][old.first].registeredAt = 0;
-        if (old.second != first && old.second != second) self.entries[author][old.second].registeredAt = 0;
+        if (old.first != first && old.first != second) self.unregister(author, old.first);
+        if (old.second != first && old.second != second) self.unregister(author, old.second);
         self.register(projectId, author, first);
         if (second != 0) self.register(projectId, author, second);
         emit IHoldout.EntriesChosen(projectId, author, first, second, sequence);

@@ -49,7 +49,7 @@ library Phases {
         if (hasEnded(market.getProject(projectId))) return IHoldout.Phase.NO_WINNER;
         if (block.timestamp < self.deadline) return IHoldout.Phase.REGISTRATION;
         // An owner does not forfeit its guarantee by keeping a test set that nobody needs.
-        if (self.version == VERSION_2 && !self.hasEntries) return IHoldout.Phase.NO_WINNER;
+        if (self.version == VERSION_2 && self.entryCount == 0) return IHoldout.Phase.NO_WINNER;
         if (self.claimsUntil == 0) return IHoldout.Phase.AWAITING_TEST_SET;
         if (block.timestamp < self.claimsUntil) return IHoldout.Phase.CLAIMS;
         return self.ranking.best() == 0 ? IHoldout.Phase.NO_WINNER : IHoldout.Phase.TURN;

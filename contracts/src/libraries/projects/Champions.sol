@@ -23,6 +23,7 @@ library Champions {
     using Projects for ProjectEntry;
 
     uint40 internal constant KEY_BLOCKS = 3_600; // twelve hours of 12 s blocks
+    uint40 internal constant STALE_BLOCKS = 300; // an hour, for a commit that was being prepared when a rival won
 
     /// @notice Make the submission its project's champion, and withhold its reward.
     function promote(
@@ -43,7 +44,10 @@ library Champions {
             disputer: address(0)
         });
         project.poolFree -= withheld.reward;
-        if (project.rewardRule != RewardRule.FIXED) project.rewardsPaid += withheld.reward;
+        if (project.rewardRule != RewardRule.FIXED) {
+            project.rewardsPaid += withheld.reward;
+            entry.staleUntil = uint40(block.number) + STALE_BLOCKS;
+        }
         crown(entry, index, evaluation.challengerScore);
         emit IModelSubmission.ModelImproved(projectId, index, evaluation.gainLowerBound);
 

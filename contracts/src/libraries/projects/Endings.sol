@@ -49,7 +49,7 @@ library Endings {
         if (isDeclined) outcome = Outcome.NOT_IMPROVED;
 
         // Release the reservation first, because the payments below come from the free pool and budget.
-        entry.unreserve(index);
+        entry.unreserve();
         // The share of absent signers goes to the treasury and not to the owner, who may be an operator and omit their
         // signatures. Operators claim the rest later: crediting it now would cost two new storage words per task.
         self.escrow.credit(treasury, self.tokenOf(project), Rewards.splitFee(project.fee, verdict).unearned);
@@ -84,7 +84,7 @@ library Endings {
     ) internal {
         ProjectEntry storage entry = self.entries[projectId];
         entry.requireRunning(projectId, index);
-        entry.unreserve(index);
+        entry.unreserve();
         if (_useFreeTask(entry, index, administration) && !Extensions.renew(self, projectId, index, treasury)) {
             // Nobody can win in a suspended project, so nobody is charged either.
             bool isCharged = isUnfinished && entry.project.status != ProjectStatus.SUSPENDED;
@@ -152,7 +152,7 @@ library Endings {
             Outcomes.ofChallenger(evaluation, entry.requiredGain(projectId, index), entry.project.worseTolerance);
         if (outcome != Outcome.IMPROVED) return outcome;
         // Its champion's win was undone while the task ran. Without that model, nobody could verify this verdict.
-        if (entry.submissions[index].k < entry.undoneBelow) return Outcome.NOT_IMPROVED;
+        if (_isChampionUndone(entry, index)) return Outcome.NOT_IMPROVED;
         // Crowning a model for nothing would let a contributor pile up rare failures in the champion.
         return Rewards.isPaidFor(entry.project, evaluation.challengerScore) ? Outcome.NOT_IMPROVED : outcome;
     }
@@ -192,10 +192,19 @@ library Endings {
         returns (BondShares memory shares)
     {
         ProjectRecord storage project = entry.project;
+        // The model had no chance against a champion that was undone meanwhile, and may beat the restored one.
+        if ((outcome == Outcome.NOT_IMPROVED || outcome == Outcome.WORSE) && _isChampionUndone(entry, index)) {
+            project.budgetFree -= project.fee;
+            return BondShares(project.bond, 0, true);
+        }
         // If the owner paid for a declined win, a contributor could wait for its luckiest seed for free.
         if (isDeclined || _isExcused(entry, index, outcome)) return BondShares(project.bond - project.fee, 0, false);
         shares = Rewards.splitBond(outcome, project.bond, project.fee, entry.paysMisses(self.limits));
         if (shares.ownerPays) project.budgetFree -= project.fee;
+    }
+
+    function _isChampionUndone(ProjectEntry storage entry, uint32 index) private view returns (bool) {
+        return entry.submissions[index].k < entry.undoneBelow;
     }
 
     /// @dev Return whether a verdict that would cost the bond costs only the fee.

@@ -8,6 +8,7 @@ import {Ledger, Market, ProjectEntry, ProjectRecord} from "../../types/Market.so
 import {Project, ProjectParams, ProjectStatus, SubmissionStatus, Terms} from "../../types/Types.sol";
 import {Digests} from "../Digests.sol";
 import {Escrow} from "./Escrow.sol";
+import {Pools} from "./Pools.sol";
 import {ProjectRules} from "./ProjectRules.sol";
 import {Submissions} from "./Submissions.sol";
 
@@ -186,5 +187,6 @@ library Projects {
         seen.openUntil = project.openUntil;
         seen.ownerPaysMisses = project.ownerPaysMisses;
         seen.termsHash = self.submissions[Submissions.BASELINE].content;
+        seen.reserved = Pools.reservedIn(self);
     }
 }

@@ -5,13 +5,14 @@ import {Math} from "@openzeppelin/contracts/utils/math/Math.sol";
 
 import {IAttestationCenter} from "../../interfaces/IAttestationCenter.sol";
 import {IModelSubmission} from "../../interfaces/IModelSubmission.sol";
-import {Market, Need, ProjectEntry, Wait} from "../../types/Market.sol";
+import {Market, Need, OfferRecord, ProjectEntry, ProjectRecord, Wait} from "../../types/Market.sol";
 import {Outcome, ProjectStatus, Submission, SubmissionStatus, TaskRequest} from "../../types/Types.sol";
 import {Endings} from "./Endings.sol";
 import {Extensions} from "./Extensions.sol";
 import {Gates} from "./Gates.sol";
 import {Guarantees} from "./Guarantees.sol";
 import {Offers} from "./Offers.sol";
+import {Pools} from "./Pools.sol";
 import {Projects} from "./Projects.sol";
 import {Submissions} from "./Submissions.sol";
 
@@ -61,7 +62,8 @@ library Queue {
         entry.requireNext(index);
         if (msg.sender != entry.submissions[index].contributor) revert IModelSubmission.NotContributor(msg.sender);
         if (!entry.isOvertaken(index)) revert IModelSubmission.NotOvertaken(index);
-        self.drop(projectId, index, _canServe(entry, index) ? Outcome.UNREVEALED : Outcome.CANCELLED, treasury);
+        if (_canServe(entry, index)) _dropUnrevealed(self, projectId, index, treasury);
+        else _cancel(self, projectId, index, entry.isOutdated(index), treasury);
     }
 
     /// @notice Advance the head by one step. Return false if there is nothing to do now.
@@ -77,9 +79,9 @@ library Queue {
         SubmissionStatus status = entry.submissions[head].status;
         if (status == SubmissionStatus.NONE || status == SubmissionStatus.EVALUATING) return false;
 
-        // The project is suspended or cannot pay. The bond is refunded, and an unrevealed model stays hidden.
+        // The project is suspended, or cannot pay enough. The bond is refunded, and an unrevealed model stays hidden.
         if (!_canServe(entry, head)) {
-            self.drop(projectId, head, Outcome.CANCELLED, treasury);
+            _cancel(self, projectId, head, entry.isOutdated(head), treasury);
             return true;
         }
         if (status == SubmissionStatus.REVEALED && _tryOpen(entry, projectId, head, center)) {
@@ -97,7 +99,34 @@ library Queue {
     }
 
     function _canServe(ProjectEntry storage entry, uint32 head) private view returns (bool) {
-        return entry.project.status != ProjectStatus.SUSPENDED && entry.canPay(head);
+        return entry.project.status != ProjectStatus.SUSPENDED && entry.canPay(head) && !entry.isOutdated(head);
+    }
+
+    /// @dev End the head with its whole bond. `isReturned` says that other wins are the reason.
+    function _cancel(Market storage self, uint256 projectId, uint32 head, bool isReturned, address treasury) private {
+        if (isReturned) {
+            ProjectRecord storage project = self.entries[projectId].project;
+            OfferRecord storage offer = self.entries[projectId].offers[head];
+            emit IModelSubmission.SubmissionReturned(
+                projectId,
+                head,
+                project.championIndex,
+                project.rewardsPaid,
+                project.poolFree,
+                offer.price,
+                offer.paidLimit
+            );
+        }
+        self.drop(projectId, head, Outcome.CANCELLED, treasury);
+    }
+
+    /// @dev End a head that was neither revealed nor offered. That costs a fee, unless it may be a plain model that a
+    ///      rival's win has kept from being revealed.
+    function _dropUnrevealed(Market storage self, uint256 projectId, uint32 head, address treasury) private {
+        ProjectEntry storage entry = self.entries[projectId];
+        bool isPoolShort = Pools.largestReward(entry) < entry.project.maxReward;
+        if (isPoolShort && entry.isSurprised(head)) _cancel(self, projectId, head, true, treasury);
+        else self.drop(projectId, head, Outcome.UNREVEALED, treasury);
     }
 
     /// @dev Return whether the champion's win may still be undone. That would void any win against it, which a public
@@ -155,7 +184,8 @@ library Queue {
         // period.
         bool isPublic = entry.submissions[wait.index].status == SubmissionStatus.REVEALED;
         if (isPublic && Extensions.renew(self, projectId, wait.index, treasury)) entry.reopen(projectId, wait.index);
-        else self.drop(projectId, wait.index, isRevealDue ? Outcome.UNREVEALED : Outcome.CANCELLED, treasury);
+        else if (isRevealDue) _dropUnrevealed(self, projectId, wait.index, treasury);
+        else self.drop(projectId, wait.index, Outcome.CANCELLED, treasury);
         return true;
     }
 

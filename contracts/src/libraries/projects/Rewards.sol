@@ -7,6 +7,7 @@ import {SafeCast} from "@openzeppelin/contracts/utils/math/SafeCast.sol";
 import {BondShares, FeeParts, ProjectEntry, ProjectRecord} from "../../types/Market.sol";
 import {Evaluation, FeeShare, Outcome, RewardRule, Verdict} from "../../types/Types.sol";
 import {Guarantees} from "./Guarantees.sol";
+import {Pools} from "./Pools.sol";
 
 /// @title Computes rewards and the splits of fees and bonds. All divisions round down.
 library Rewards {
@@ -17,21 +18,19 @@ library Rewards {
 
     /// @notice Return the reward of an IMPROVED submission.
     /// @dev FIXED pays `maxReward`. LINEAR pays any guaranteed part plus `rewardRate` × the gain, up to `maxReward`.
-    ///      CAPPED pays as LINEAR does, but only for progress that is still unpaid.
+    ///      CAPPED pays as LINEAR does, but only for progress that is still unpaid, and at most what its task reserved.
     function rewardOf(ProjectEntry storage entry, Evaluation calldata evaluation) internal view returns (uint96) {
         ProjectRecord storage project = entry.project;
         if (project.rewardRule == RewardRule.FIXED) return project.maxReward;
         uint256 reward = uint256(project.rewardRate) * uint64(evaluation.gainLowerBound); // positive, as minGain is
         reward += Guarantees.guaranteedIn(entry);
         if (_isCapped(project)) reward = Math.min(reward, _unpaidAt(project, evaluation.challengerScore));
-        return reward < project.maxReward ? SafeCast.toUint96(reward) : project.maxReward;
+        return SafeCast.toUint96(Math.min(reward, Pools.reservedIn(entry)));
     }
 
     /// @notice Return whether the cap leaves less than the smallest reward for a model with this score.
     function isPaidFor(ProjectRecord storage project, int64 score) internal view returns (bool) {
-        if (!_isCapped(project)) return false;
-        uint256 minReward = Math.min(uint256(project.rewardRate) * uint32(project.minGain), project.maxReward);
-        return _unpaidAt(project, score) < minReward;
+        return _isCapped(project) && _unpaidAt(project, score) < Pools.smallestReward(project);
     }
 
     /// @notice Split an evaluation fee between the performer, the aggregator, the attesters and the treasury.

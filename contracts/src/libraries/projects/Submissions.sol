@@ -3,10 +3,21 @@ pragma solidity ^0.8.30;
 
 import {SafeCast} from "@openzeppelin/contracts/utils/math/SafeCast.sol";
 
+import {IHoldout} from "../../interfaces/IHoldout.sol";
 import {IModelSubmission} from "../../interfaces/IModelSubmission.sol";
 import {Need, ProjectEntry, ProjectRecord} from "../../types/Market.sol";
-import {Outcome, ProjectStatus, Submission, SubmissionStatus, TaskRequest} from "../../types/Types.sol";
+import {
+    Outcome,
+    ProjectStatus,
+    RewardRule,
+    Submission,
+    SubmissionStatus,
+    TaskFunds,
+    TaskRequest
+} from "../../types/Types.sol";
 import {Digests} from "../Digests.sol";
+import {Offers} from "./Offers.sol";
+import {Pools} from "./Pools.sol";
 
 /// @title A submission's state transitions, and the funds that its task reserves.
 library Submissions {
@@ -62,13 +73,15 @@ library Submissions {
         emit IModelSubmission.SubmissionRevealed(projectId, index, parametersCid);
     }
 
-    /// @notice Mark the head as EVALUATING, and reserve its fee and, for a challenger, the maximum reward.
+    /// @notice Mark the head as EVALUATING, and reserve its fee and, for a challenger, the largest reward.
     function start(ProjectEntry storage self, uint32 index, uint32 k) internal {
         ProjectRecord storage project = self.project;
         Submission storage submission = self.submissions[index];
         project.budgetFree -= project.fee;
         if (index != BASELINE) {
-            project.poolFree -= project.maxReward;
+            uint96 reserved = Pools.largestReward(self);
+            project.poolFree -= reserved;
+            if (_isPriced(self)) self.funds[k] = TaskFunds(project.rewardsPaid, reserved);
             ++project.evaluated;
         }
         submission.status = SubmissionStatus.EVALUATING;
@@ -77,10 +90,10 @@ library Submissions {
     }
 
     /// @notice Return the funds that `start` reserved to the pool and the budget.
-    function unreserve(ProjectEntry storage self, uint32 index) internal {
+    function unreserve(ProjectEntry storage self) internal {
         ProjectRecord storage project = self.project;
         project.budgetFree += project.fee;
-        if (index != BASELINE) project.poolFree += project.maxReward;
+        project.poolFree += Pools.reservedIn(self);
     }
 
     /// @notice Put the head back to REVEALED, where it waits for its next task with a fresh timeout.
@@ -156,12 +169,13 @@ library Submissions {
         return index < self.overtakenBelow;
     }
 
-    /// @notice Return whether the pool and the budget cover the maximum reward and the fee of the head's task.
+    /// @notice Return whether the pool and the budget cover the reward and the fee of the head's task.
     /// @dev Once true, this stays true while the head waits, because only tasks take funds from a project that has
-    ///      pending submissions.
+    ///      pending submissions. `Offers.isOutdated` decides whether the remainder of a CAPPED pool is enough.
     function canPay(ProjectEntry storage self, uint32 index) internal view returns (bool) {
         ProjectRecord storage project = self.project;
-        return project.budgetFree >= project.fee && (index == BASELINE || project.poolFree >= project.maxReward);
+        if (project.budgetFree < project.fee) return false;
+        return index == BASELINE || project.poolFree >= project.maxReward || Pools.paysRemainder(project);
     }
 
     /// @notice Return whether the owner pays the fee of a NOT_IMPROVED submission that was just settled.
@@ -175,7 +189,7 @@ library Submissions {
     {
         ProjectRecord storage project = self.project;
         if (!project.ownerPaysMisses) return false;
-        uint256 rewards = project.poolFree / project.maxReward;
+        uint256 rewards = Pools.rewardsIn(project);
         uint256 pending = project.submissionCount - project.head;
         return project.budgetFree >= (rewards + 1) * project.fee && 2 * pending < limits.maxPending;
     }
@@ -209,8 +223,7 @@ library Submissions {
         bytes32 terms = self.submissions[BASELINE].content;
         bytes32 champion = self.submissions[project.championIndex].content;
         bytes32 inputRoot = Digests.inputRoot(taskId, terms, champion, submission.content, k);
-        bytes32 data = project.hasExtras ? self.data[index] : bytes32(0);
-        if (data != 0) inputRoot = Digests.inputRootWithData(inputRoot, data);
+        if (index != BASELINE) inputRoot = _extendRoot(self, projectId, index, inputRoot);
         return TaskRequest({
             taskId: taskId,
             projectId: SafeCast.toUint40(projectId),
@@ -224,5 +237,27 @@ library Submissions {
             seedDelay: project.seedDelay,
             maxAttempts: project.maxAttempts
         });
+    }
+
+    /// @dev Add the facts on which a challenger's verdict depends besides the models. Operators read at different
+    ///      blocks, and an undone win changes `rewardsPaid` while a task runs, so they must get them from the input.
+    function _extendRoot(ProjectEntry storage self, uint256 projectId, uint32 index, bytes32 root)
+        private
+        view
+        returns (bytes32)
+    {
+        ProjectRecord storage project = self.project;
+        if (_isPriced(self)) {
+            return Digests.inputRootWithRewards(root, project.rewardsPaid, project.rewardRate, project.minGain);
+        }
+        if (Offers.isSealed(self)) return root;
+        root = Digests.inputRootWithData(root, self.data[index]);
+        if (!self.gate.isHoldout) return root;
+        return Digests.inputRootWithEntries(root, IHoldout(self.gate.where).entryCountOf(projectId));
+    }
+
+    /// @dev Return whether the project is continuous, and pays by the gain.
+    function _isPriced(ProjectEntry storage self) private view returns (bool) {
+        return self.project.rewardRule != RewardRule.FIXED && Offers.isSealed(self);
     }
 }

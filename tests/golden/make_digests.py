@@ -94,7 +94,10 @@ def build_vectors() -> dict[str, Vectors]:
         "evaluation": evaluation_vectors(),
         "input": input_vectors(),
         "inputWithData": input_with_data_vectors(),
+        "inputWithRewards": input_with_rewards_vectors(),
+        "inputWithEntries": input_with_entries_vectors(),
         "offer": offer_vectors(),
+        "limitedOffer": limited_offer_vectors(),
         "operatorKey": operator_key_vectors(),
         "possession": possession_vectors(),
         "reportHash": [vector(cid=cid, digest=digests.report_hash(cid)) for cid in CIDS],
@@ -197,6 +200,16 @@ def offer_vectors() -> Vectors:
     return cases
 
 
+def limited_offer_vectors() -> Vectors:
+    cases = []
+    for index, (domain, price) in enumerate(zip(DOMAINS, (0, 10**18, 2**96 - 1), strict=True)):
+        committed, key_hash, limit = keccak(b"commitment %d" % index), keccak(b"key %d" % index), 2**96 - 1 - price
+        digest = digests.offer_digest(domain, committed, Wei(price), key_hash, Wei(limit))
+        terms = {"key_hash": key_hash, "paid_limit": limit, "price": price}
+        cases.append(vector(commitment=committed, digest=digest, **terms, **vars(domain)))
+    return cases
+
+
 def operator_key_vectors() -> Vectors:
     cases = []
     for index, (domain, signer) in enumerate(zip(DOMAINS, OPERATORS, strict=True)):
@@ -283,6 +296,23 @@ def input_vectors() -> Vectors:
 def input_with_data_vectors() -> Vectors:
     pairs = [(keccak(b"root %d" % index), keccak(b"data %d" % index)) for index in range(3)]
     return [vector(data=data, digest=digests.input_root_with_data(root, data), input_root=root) for root, data in pairs]
+
+
+def input_with_rewards_vectors() -> Vectors:
+    cases = []
+    for index, (paid, rate, gain) in enumerate([(0, 1, 1), (10**18, 10**12, 1_000), (2**96 - 1, 2**96 - 1, 2 * 10**9)]):
+        root, rewards = keccak(b"root %d" % index), digests.TaskRewards(CIDS[0], Wei(paid), Wei(rate), Micro(gain))
+        digest = digests.input_root_with_rewards(root, rewards)
+        cases.append(vector(digest=digest, input_root=root, min_gain=gain, reward_rate=rate, rewards_paid=paid))
+    return cases
+
+
+def input_with_entries_vectors() -> Vectors:
+    pairs = [(keccak(b"root %d" % count), count) for count in (1, 10_000, 2**32 - 1)]
+    return [
+        vector(digest=digests.input_root_with_entries(root, count), entries=count, input_root=root)
+        for root, count in pairs
+    ]
 
 
 def seed_vectors() -> Vectors:

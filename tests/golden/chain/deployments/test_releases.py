@@ -3,7 +3,7 @@
 import pytest
 
 from tests.kit.paths import GOLDEN
-from zarathustra.chain.contract_releases import FIFTH, FOURTH, SEVENTH, SIXTH
+from zarathustra.chain.contract_releases import EIGHTH, FIFTH, FOURTH, SEVENTH, SIXTH
 from zarathustra.chain.deployments.deployment import dump_record, load_record, parse_record
 from zarathustra.chain.deployments.releases import FIRST, SECOND, THIRD, Release
 
@@ -34,4 +34,12 @@ def test_deployment_file_from_before_sealed_models_is_recognised_and_round_trips
     deployment = record.deployment
     assert [deployment.release, *(market.release for market in deployment.later_markets)] == [SEVENTH, SEVENTH]
     assert (deployment.operator_keys, deployment.sealing_markets) == (None, set())
+    assert parse_record(dump_record(record)) == record
+
+
+def test_deployment_file_with_the_earlier_builds_of_gateways_and_operator_keys_is_recognised() -> None:
+    record = load_record(GOLDEN / "eighth_release.json")
+    deployment = record.deployment
+    assert (deployment.release, deployment.sealing_markets) == (EIGHTH, {0})
+    assert None not in (deployment.gateways, deployment.operator_keys)
     assert parse_record(dump_record(record)) == record

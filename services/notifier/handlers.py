@@ -37,6 +37,7 @@ TOLD_FACTS = frozenset(
         events.ProjectSuspended,
         events.ProjectCancelled,
         events.SubmissionReopened,
+        events.SubmissionReturned,
         events.SubmissionSettled,
         events.ModelImproved,
         events.KeyAwaited,

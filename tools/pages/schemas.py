@@ -41,6 +41,7 @@ from zarathustra.formats.versions import (
     EVALUATOR_8,
     EVALUATOR_9,
     EVALUATOR_11,
+    EVALUATOR_14,
 )
 from zarathustra.runtime.network_file import DEFAULT_MAX_TFLOP
 from zarathustra.sdk.network import config as network
@@ -312,7 +313,7 @@ def build_holdout_evaluator() -> Schema:
         "uniqueItems": True,
         "description": f"since `{EVALUATOR_11}`: the classes or tags that count, in ascending order",
     }
-    since_9 = [EVALUATOR_9, EVALUATOR_11]
+    since_9 = [EVALUATOR_9, EVALUATOR_11, EVALUATOR_14]
     since_8 = {"enum": [EVALUATOR_8, *since_9]}
     schema = _document(
         holdout.FORMAT,
@@ -344,6 +345,10 @@ def build_holdout_evaluator() -> Schema:
             **own_loss,
             **labelling,
             "labels": labels,
+            "luck_rule": {
+                "enum": list(holdout.LUCK_RULES),
+                "description": f"since `{EVALUATOR_14}`: for a plain gain in `rmse` or `cross_entropy` of one target",
+            },
         },
         required=("format", "data", "holdout", "inputs", "metric"),
     )
@@ -355,8 +360,9 @@ def build_holdout_evaluator() -> Schema:
     rules = [
         {"if": {"properties": {"format": {"const": holdout.FORMAT}}}, "then": {"properties": older}},
         {"if": {"required": ["target_scale"]}, "then": {"properties": {"format": since_8}}},
+        {"if": {"required": ["luck_rule"]}, "then": {"properties": {"format": {"const": EVALUATOR_14}}}},
         {
-            "if": {"properties": {"format": {"const": EVALUATOR_11}}},
+            "if": {"properties": {"format": {"enum": [EVALUATOR_11, EVALUATOR_14]}}},
             "else": {"properties": {"labels": False, "targets": {"maximum": goals.MAX_TARGETS}}},
         },
         {
@@ -535,7 +541,7 @@ def build_receipt() -> Schema:
             "votes": _object(votes) | {"description": "who signed, by slots, and their aggregate signature"},
             "seed_header": _text(ANY_HEX) | {"description": "the header of the block that seeded the test data"},
             "report_cid": CID | {"description": "the CID of the report"},
-            "report": {"type": "string", "description": "the report itself, as `report/1`, `report/2` or `report/3`"},
+            "report": {"type": "string", "description": "the report itself, as `report/1` to `report/4`"},
             "outcome": {"enum": [one.name for one in Outcome], "description": "what it meant for the submission"},
             "claim": _object(claim)
             | {"description": "in a competition: the claim, its gain in 10⁻⁶, the test set's digest, and the reward"},

@@ -1,8 +1,9 @@
 """Checks whether a project can still pay for a new submission, and how much that submission could win.
 
-When a submission's task opens, the market reserves the maximum reward and one fee. If either is missing, the submission
-is dropped, and on contracts 0.1.0 its model is already public by then. Clients therefore check before paying a bond.
-The result can change: earlier submissions may win first, and the owner can add funds.
+When a submission's task opens, the market reserves one fee and the maximum reward, or what a capped project has left.
+If either is missing, the submission is dropped, and on contracts 0.1.0 its model is already public by then. Clients
+therefore check before paying a bond. The result can change: earlier submissions may win first, and the owner can add
+funds.
 """
 
 from collections.abc import Mapping
@@ -10,7 +11,7 @@ from dataclasses import dataclass, replace
 
 from zarathustra.core.formatting.amounts import Token
 from zarathustra.core.project import ProjectStatus, RewardRule
-from zarathustra.core.rewards import RewardSchedule, compute_min_reward, compute_reward
+from zarathustra.core.rewards import RewardSchedule, RewardTerms, compute_min_reward, compute_reward
 from zarathustra.core.types import Wei
 
 TOP_UP_FEES = 20
@@ -42,6 +43,7 @@ class Offer:
     fee: Wei
     best_reward: Wei | None = None  # what a perfect model earns, if that is known
     min_reward: Wei | None = None  # what the smallest win earns, if that is less than the maximum
+    min_pool: Wei | None = None  # the result of `find_min_pool`
 
     def limit_to(
         self, headroom: int | None, *, min_gain: int, rule: RewardRule, rate: int, unpaid: int | None = None
@@ -60,6 +62,14 @@ class Offer:
         return replace(offer, best_reward=compute_reward(terms, headroom, unpaid=unpaid))
 
     @property
+    def _needed_pool(self) -> Wei:
+        return self.max_reward if self.min_pool is None else self.min_pool
+
+    @property
+    def _is_pool_short(self) -> bool:
+        return self.pool < self._needed_pool
+
+    @property
     def is_open(self) -> bool:
         """Whether the project's contract accepts new submissions."""
         return self.status is ProjectStatus.OPEN and not self.is_over
@@ -71,7 +81,7 @@ class Offer:
             return REFUSALS[self.status]
         if self.is_over:
             return "the project's submission period is over"
-        if self.pool < self.max_reward:
+        if self._is_pool_short:
             return "the pool cannot pay one more reward"
         if self.budget < self.fee:
             return "the budget cannot pay one more evaluation"
@@ -82,25 +92,27 @@ class Offer:
     @property
     def reward(self) -> Wei:
         """The maximum reward that a new submission can win."""
-        return Wei(0) if self.obstacle else self.best_reward or self.max_reward
+        return Wei(0) if self.obstacle else min(self.best_reward or self.max_reward, self.pool)
 
     @property
     def winners(self) -> int:
         """The number of further winners that the project can pay, if each wins the minimum reward."""
         if not self.reward:
             return 0
-        spare = self.pool - self.max_reward  # every evaluation reserves the maximum, but pays only what it earns
+        spare = self.pool - self._needed_pool  # a task needs that much to open, but pays only what it earns
         return min(1 + spare // (self.min_reward or self.max_reward), self.budget // self.fee)
 
     @property
     def winners_at_max_reward(self) -> int:
-        """The number of further winners that the project can pay, even if each wins the maximum reward."""
-        return min(self.pool // self.max_reward, self.budget // self.fee) if self.reward else 0
+        """The number of further winners that the project can pay, even if each wins as much as it can."""
+        if not self.reward:
+            return 0
+        return min(1 + (self.pool - self._needed_pool) // self.max_reward, self.budget // self.fee)
 
     @property
     def lacks_funds(self) -> bool:
         """Whether the project has stopped for a lack of funds, so that a top-up would continue it."""
-        return self.is_open and (self.pool < self.max_reward or self.budget < self.fee)
+        return self.is_open and (self._is_pool_short or self.budget < self.fee)
 
     @property
     def state(self) -> str:
@@ -112,11 +124,17 @@ class Offer:
     def build_top_up_command(self, project_id: int, token: Token) -> str:
         """Return the command that continues a project without funds, with enough for further wins."""
         command = f"zarathustra project top-up {project_id}"
-        if self.pool < self.max_reward:
-            command += f' --pool "{token.format(2 * self.max_reward - self.pool, grouped=False)}"'
+        if self._is_pool_short:
+            rewards = 2 if self.min_pool is None else 1
+            command += f' --pool "{token.format(rewards * self.max_reward - self.pool, grouped=False)}"'
         if self.budget < self.fee:
             command += f' --budget "{token.format(TOP_UP_FEES * self.fee, grouped=False)}"'
         return command
+
+
+def find_min_pool(terms: RewardTerms, *, pays_remainder: bool) -> Wei | None:
+    """Return the smallest pool that still buys an offer, or None if the project needs the maximum reward for that."""
+    return compute_min_reward(terms) if pays_remainder and terms.reward_rule is RewardRule.CAPPED else None
 
 
 def describe_wins_left(fewest: int, most: int) -> str:

@@ -35,6 +35,16 @@ EXCEPTIONS: dict[str, Change] = {
         calls=("table_for_prediction_files", "module_without_a_hidden_class_on_a_network"),
         facts=("formats.creation-warnings",),
     ),
+    "one deposit": Change(
+        "a continuous project's pool defaults to its reward, so `terms.toml` leaves it out",
+        calls=(
+            "continuous_with_a_metric",
+            "continuous_with_a_call_on_a_network",
+            "continuous_with_the_owners_package",
+            "command_for_a_continuous_project",
+        ),
+        facts=("terms.pool",),
+    ),
     "wider clipping": Change(
         "the linear baseline no longer clips inputs that lie just outside their training range",
         calls=("table_of_prices", "table_with_the_owners_model"),

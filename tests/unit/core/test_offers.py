@@ -43,3 +43,11 @@ def test_only_a_project_with_time_left_waits_for_a_top_up() -> None:
     empty = replace(OPEN, budget=Wei(0), fee=Wei(10**15))
     assert (OPEN.state, empty.state, replace(empty, is_over=True).state) == ("OPEN", "OUT_OF_FUNDS", "ENDED")
     assert empty.build_top_up_command(7, ETH) == 'zarathustra project top-up 7 --budget "0.02 ETH"'
+
+
+def test_capped_pool_is_sold_down_to_the_smallest_reward_and_topped_up_to_one_reward() -> None:
+    offer = replace(OPEN, pool=Wei(7), min_pool=Wei(3)).limit_to(None, min_gain=3, rule=RewardRule.CAPPED, rate=1)
+    assert (offer.state, offer.reward, offer.winners, offer.winners_at_max_reward) == ("OPEN", 7, 2, 1)
+    sold = replace(offer, pool=Wei(2))
+    assert (sold.state, sold.reward) == ("OUT_OF_FUNDS", 0)
+    assert sold.build_top_up_command(1, ETH).endswith(f'--pool "{ETH.format(8, grouped=False)}"')

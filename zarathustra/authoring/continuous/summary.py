@@ -62,7 +62,7 @@ def describe_terms(terms: Terms, spec: ProjectSpec, baseline: Micro, offer: Offe
         }
     return {
         "reward": f"{reward} for the whole way to the goal; {first_step}",
-        "beyond it": f"up to {reward} for a win past the goal, and {show(terms.pool)} in all",
+        "beyond it": "you pay nothing more unless you top up; a market before 0.13.0 takes two rewards",
         "cap": summarize_cap(terms, terms.currency),
         **entry,
         "deposit": f"{show(terms.pool)} for rewards, {show(terms.budget)} for fees; the rest is refunded",

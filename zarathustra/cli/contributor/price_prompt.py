@@ -18,6 +18,7 @@ from zarathustra.sdk.network.client import Reader
 from zarathustra.sdk.network.config import Network
 from zarathustra.sdk.projects.quotes import fetch_best_offer
 from zarathustra.sdk.projects.scoring import fetch_measure
+from zarathustra.sdk.submissions.contributor import find_largest_reward
 from zarathustra.sdk.submissions.pricing import parse_price
 
 QUESTION = "Lowest reward for which your model may become public (leave empty to stop)"
@@ -61,6 +62,6 @@ def _check_answer(project: StoredProject, token: Token, answer: str) -> str:
         price = parse_price(answer, project, token)
     except Invalid as error:
         raise click.BadParameter(error.explain()) from error
-    if price > project.max_reward:
-        raise click.BadParameter(f"no win earns more than {token.format(project.max_reward)}")
+    if price > (largest := find_largest_reward(project)):
+        raise click.BadParameter(f"no win earns more than {token.format(largest)}")
     return answer

@@ -108,6 +108,7 @@ class Terms:
     read_in: Token | None = field(default=None, compare=False, repr=False)  # the token that `terms.toml` was read in
     invited_entries: int = 0  # how many entries count for each invited account; zero if anybody can enter
     allow_uncapped: bool = field(default=False, compare=False)  # whether the owner may drop the cap on an older market
+    has_default_pool: bool = field(default=False, compare=False, repr=False)  # whether `terms.toml` leaves `pool` out
 
     @property
     def is_class(self) -> bool:

@@ -49,7 +49,7 @@ MICRO: Final = 1_000_000
 MAX_DIGITS: Final = 20  # of a number in quotes; int() takes quadratic time
 PAYMENTS: Final = ("pool", "budget", "max_reward", "bond", "fee", "reward_rate")
 AMOUNTS: Final = (*PAYMENTS, "prize")
-REQUIRED: Final = ("pool", "budget", "max_reward", "bond", "fee")
+REQUIRED: Final = ("budget", "max_reward", "bond", "fee")
 PRIZE_KEYS: Final = ("prize", "guaranteed", "full_gain", "baseline_loss", "margin")
 REQUIRED_WITH_PRIZE: Final = ("baseline_loss", "fee", "deadline")
 REQUIRED_IN_CLASS: Final = ("fee", "deadline")
@@ -78,6 +78,8 @@ def parse_terms(text: str, limits: MarketLimits, token: Token | None = None) -> 
         values = {**_list_defaults(Wei(0), values["fee"]), **values, "pool": 0, "max_reward": 0, "min_gain": ANY_GAIN}
     elif values.get("reward_rate"):  # the default rule would ignore the rate, and pay everything for any win
         values.setdefault("reward_rule", RewardRule.LINEAR)
+    if "pool" not in values:
+        values |= {"pool": values["max_reward"], "has_default_pool": True}
     terms = Terms(**{"dispute_blocks": limits.min_dispute_blocks, **values}, read_in=currency)
     if terms.token == ZERO_ADDRESS:
         _require_units(document, terms, limits)

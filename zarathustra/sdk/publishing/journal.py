@@ -35,6 +35,8 @@ def open_project_payment(deployment: Deployment, account: Address, project: Loca
     artefacts, terms = project.artefacts, reduce_terms(project.terms, deployment.get_newest_release())
     if terms.allow_uncapped and terms.reward_rule is RewardRule.CAPPED:
         terms = replace(terms, reward_rule=RewardRule.LINEAR)  # the network may have got the cap since the payment
+    if terms.has_default_pool:
+        terms = replace(terms, pool=terms.max_reward)  # it depends on the market, which may have changed too
     files = (artefacts.architecture, artefacts.parameters, artefacts.evaluator, artefacts.metadata)
     values = {field.name: getattr(terms, field.name) for field in fields(terms) if field.compare}
     shown = ", ".join(f"{name}={value!r}" for name, value in values.items() if value or name not in LATER_TERMS)

@@ -12,7 +12,7 @@ from zarathustra.core.errors import Invalid
 from zarathustra.core.findings import Finding, Rule, collect_findings
 from zarathustra.core.project import RewardRule
 from zarathustra.core.reasons import Reason
-from zarathustra.core.types import ZERO_ADDRESS, Micro
+from zarathustra.core.types import ZERO_ADDRESS, Micro, Wei
 from zarathustra.formats.engines import EngineSpec
 from zarathustra.formats.versions import find_opt_in_format
 from zarathustra.sdk.competitions.host.hosting import is_competition
@@ -128,7 +128,18 @@ def reduce_terms(terms: Terms, release: Release) -> Terms:
         terms = replace(terms, min_gain=ANY_GAIN)
     if _lacks_cap(release, terms) and terms.allow_uncapped:
         terms = replace(terms, reward_rule=RewardRule.LINEAR)
-    return terms
+    return fit_default_pool(terms, release)
+
+
+def fit_default_pool(terms: Terms, release: Release) -> Terms:
+    """Return the terms with two rewards in a default pool, if the market needs a whole one for each evaluation.
+
+    With a single reward, the first small win would end such a project.
+    """
+    is_sold_in_steps = terms.reward_rule is RewardRule.CAPPED and release.pays_remainder
+    if not terms.has_default_pool or is_sold_in_steps or terms.reward_rule is RewardRule.FIXED:
+        return terms
+    return replace(terms, pool=Wei(2 * terms.max_reward))
 
 
 def _lacks_margin(release: Release, terms: Terms) -> bool:

@@ -70,6 +70,7 @@ class ChampionCheck:
 
     Attributes:
         reward: The reward of the dry run that the check has made or found, if that gave scores.
+        rewards_paid: The project's rewards while the champion of that dry run reigned, once the check has run.
         failure: Why the check's own dry run gave no reward.
         earlier_reward: The most that the model is known to have earned in a dry run against a former champion.
         rival: The submission of another account that has become the champion since the contributor started.
@@ -80,6 +81,7 @@ class ChampionCheck:
     notify: Notify
     score: TryModel = try_model
     reward: Wei | None = field(default=None, init=False)
+    rewards_paid: Wei | None = field(default=None, init=False)
     failure: str = field(default="", init=False)
     earlier_reward: Wei = field(default=Wei(0), init=False)
     rival: SubmissionIndex | None = field(default=None, init=False)
@@ -100,6 +102,7 @@ class ChampionCheck:
 
     async def find_reward(self, ticket: Ticket, model: bytes) -> None:
         """Set only `reward` or `failure`, from a recorded dry run against the champion or else from a new one."""
+        self.rewards_paid = (await self.reader.market.fetch_stored_project(ticket.project_id)).rewards_paid
         self._read_rewards(await fetch_champion_record(self.reader, ticket.project_id), ticket)
         if self.reward is None:
             await self._make_dry_run(ticket.project_id, model)
@@ -165,6 +168,7 @@ class ChampionCheck:
     async def _fetch_situation(self, record: ChampionRecord, attempts: Attempts) -> Situation:
         project_id, cid = attempts.ticket.project_id, attempts.ticket.model_cid
         project = await self.reader.market.fetch_project(project_id)
+        self.rewards_paid = project.rewards_paid
         recorded = record.find_dry_run(cid)
         return Situation(
             champion=project.champion_index,

@@ -16,10 +16,10 @@ from zarathustra.chain.block_time import fetch_block_seconds
 from zarathustra.chain.deposits import validate_deposits_open
 from zarathustra.chain.sending.flights import SentElsewhere
 from zarathustra.chain.sending.wallet import WalletSender
-from zarathustra.chain.stored import StoredSubmission
+from zarathustra.chain.stored import StoredProject, StoredSubmission
 from zarathustra.core.digests import cid_hash
 from zarathustra.core.errors import Invalid, Retry, ZarathustraError
-from zarathustra.core.project import ProjectStatus, SubmissionStatus
+from zarathustra.core.project import ProjectStatus, RewardRule, SubmissionStatus
 from zarathustra.core.reasons import Reason
 from zarathustra.core.turn import Action
 from zarathustra.core.types import (
@@ -50,7 +50,7 @@ from zarathustra.sdk.projects.uploads import find_competition_uploads, find_proj
 from zarathustra.sdk.submissions.attempts import Attempts, fetch_attempts
 from zarathustra.sdk.submissions.recipients import validate_recipients
 from zarathustra.sdk.submissions.retrying import retry
-from zarathustra.sdk.submissions.tickets import Seal, Ticket, TicketFolder, generate_salt
+from zarathustra.sdk.submissions.tickets import OfferTerms, Seal, Ticket, TicketFolder, generate_salt
 from zarathustra.sdk.submissions.turns import fetch_turn, wait_for_action
 from zarathustra.store.unixfs import compute_cid
 
@@ -228,6 +228,7 @@ async def commit(client: Client, ticket: Ticket, payment: Payment | None = None)
     if ticket.seal is not None:
         await validate_recipients(client.reader, ticket.project_id, ticket.seal.recipients, cure="submit it again")
     project = await client.reader.market.fetch_stored_project(ticket.project_id)
+    validate_offer_terms(project, ticket.offer, cure="submit it again")
     market = client.reader.deployment.get_market(ticket.project_id)
     value = await prepare_payment(client, project.token, project.bond, to=market.address)
     while True:
@@ -248,6 +249,24 @@ async def commit(client: Client, ticket: Ticket, payment: Payment | None = None)
         except Retry as error:
             if "is_nonce_taken" not in error.details:
                 raise
+
+
+def validate_offer_terms(project: StoredProject, offer: OfferTerms | None, *, cure: str) -> None:
+    """Raise Invalid(NEW_CHAMPION) if an unpaid offer is outdated already.
+
+    The market would refuse it after the commit, which costs a fee. A win after this check returns the whole bond.
+    """
+    if offer is None or offer.paid_limit is None:
+        return
+    is_above_remainder = project.reward_rule is RewardRule.CAPPED and offer.price > find_largest_reward(project)
+    if project.rewards_paid > offer.paid_limit or is_above_remainder:
+        raise Invalid(Reason.NEW_CHAMPION, f"other wins have left less than this model's price: {cure}")
+
+
+def find_largest_reward(project: StoredProject) -> Wei:
+    """Return the most that any win can earn now. A market before contracts 0.13.0 scores nothing for less."""
+    is_sold_in_steps = project.reward_rule is RewardRule.CAPPED and project.reserved is not None
+    return min(project.max_reward, project.remainder) if is_sold_in_steps else project.max_reward
 
 
 async def _send_commit(client: Client, ticket: Ticket, value: Wei, payment: Payment | None) -> SubmissionIndex:
@@ -312,7 +331,7 @@ async def _validate_reveal(
 ) -> None:
     shown = (ticket.project_id, index, ticket.parameters_cid, ticket.salt)
     if offer := ticket.offer:
-        await client.market.validate_offer(*shown, price=offer.price, key_hash=offer.key_hash, signature=signature)
+        await client.market.validate_offer(*shown, **vars(offer), signature=signature)
     else:
         await client.market.validate_reveal(*shown, signature=signature)
 
@@ -322,7 +341,7 @@ async def _send_reveal(
 ) -> None:
     shown = (ticket.project_id, index, ticket.parameters_cid, ticket.salt)
     if offer := ticket.offer:
-        await client.market.offer(*shown, price=offer.price, key_hash=offer.key_hash, signature=signature)
+        await client.market.offer(*shown, **vars(offer), signature=signature)
     elif signature is None:
         await client.market.reveal(*shown)
     else:

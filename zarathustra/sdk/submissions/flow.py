@@ -217,7 +217,7 @@ async def _validate_and_save_model(
         if attempts.pending is None:
             return await review.approve(model, attempts, attempts.ticket)
         if offer := await reader.market.fetch_offer(project_id, attempts.pending):
-            return attempts.ticket.with_price(offer.price)
+            return attempts.ticket.with_price(offer.price, offer.paid_limit)
         return await review.restore_price(model, attempts.ticket)
 
     if review.is_hopeless:  # so refuse before any wait for a slot, and before a token's allowance is set

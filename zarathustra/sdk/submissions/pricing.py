@@ -15,10 +15,11 @@ from zarathustra.core.findings import Finding, Rule
 from zarathustra.core.formatting.amounts import Token, split_amount
 from zarathustra.core.project import RewardRule
 from zarathustra.core.reasons import Reason
+from zarathustra.core.returned_offers import compute_paid_limit
 from zarathustra.core.rewards import compute_min_reward
 from zarathustra.core.types import ProjectId, Wei
 from zarathustra.sdk.submissions.champion_check import ChampionCheck
-from zarathustra.sdk.submissions.contributor import is_unfinished
+from zarathustra.sdk.submissions.contributor import find_largest_reward, is_unfinished
 from zarathustra.sdk.submissions.retrying import Notice, build_warning
 from zarathustra.sdk.submissions.tickets import MAX_PRICE, Ticket
 
@@ -60,13 +61,23 @@ class Pricing:
         if ticket.seal is None:
             return ticket
         if self.stated is not None:
-            return replace(ticket, seal=replace(ticket.seal, is_price_stated=True)).with_price(self.stated)
-        if ticket.offer is not None and (ticket.seal.is_price_stated or self.check.reward is None):
+            return self._set_terms(replace(ticket, seal=replace(ticket.seal, is_price_stated=True)), self.stated)
+        if ticket.offer is not None and self.check.reward is None:
             return ticket
+        if ticket.offer is not None and ticket.seal.is_price_stated:
+            return self._set_terms(ticket, ticket.offer.price)
         half = _halve(self.check.reward or 0)
         if not await self._can_owner_underpay():
-            return ticket.with_price(half)
-        return ticket if self._explain_missing_default() else ticket.with_price(max(half, self._floor))
+            return self._set_terms(ticket, half)
+        return ticket if self._explain_missing_default() else self._set_terms(ticket, max(half, self._floor))
+
+    def _set_terms(self, ticket: Ticket, price: Wei) -> Ticket:
+        """Return a ticket with this price, and with the limit at which rivals' wins would push the model below it."""
+        check = self.check
+        if not check.reader.deployment.get_release(self.project_id).returns_offers:
+            return ticket.with_price(price)
+        paid = self.project.rewards_paid if check.rewards_paid is None else check.rewards_paid
+        return ticket.with_price(price, compute_paid_limit(rewards_paid=paid, price=price, worth=check.reward))
 
     async def update_price(self, path: Path, ticket: Ticket) -> Ticket:
         """Reprice a saved ticket and report its price, unless its offer is out."""
@@ -99,8 +110,8 @@ class Pricing:
         if price and not is_sealed:
             why = f"Project {self.project_id} takes plain models, so it cannot honour {OPTION}."
             return [Finding(Rule.IGNORED_PRICE, why, "Leave it out.")]
-        if price > self.project.max_reward:
-            most = self.token.format(self.project.max_reward)
+        if price > (largest := find_largest_reward(self.project)):
+            most = self.token.format(largest)
             why = f"No win earns more than {most}, so the model would miss with this {OPTION}."
             return [Finding(Rule.UNREACHABLE_PRICE, why, "Lower it.")]
         return []

@@ -11,18 +11,26 @@ from zarathustra.chain.nodes.answers import Refused
 from zarathustra.chain.stored import RewardStatus, StoredProject
 from zarathustra.core.competition import Competition, TaskKind
 from zarathustra.core.errors import Invalid, Retry
-from zarathustra.core.events import SubmissionCommitted, SubmissionSettled, TaskOpened, TaskSubmitted
+from zarathustra.core.events import (
+    SubmissionCommitted,
+    SubmissionReturned,
+    SubmissionSettled,
+    TaskOpened,
+    TaskSubmitted,
+)
 from zarathustra.core.formatting.explanations import (
     AWAITING_KEY,
     WIN_UNDONE,
     explain_baseline,
     explain_outcome,
     explain_refused_win,
+    explain_returned,
 )
 from zarathustra.core.formatting.rows import format_rows
 from zarathustra.core.outcomes import Outcome
 from zarathustra.core.project import Offer, Submission, SubmissionStatus
 from zarathustra.core.reasons import Reason
+from zarathustra.core.returned_offers import estimate_worth
 from zarathustra.core.timeline import Seen, Situation, Step, build_timeline
 from zarathustra.core.types import Address, BlockNumber, Cid, OperatorId, ProjectId, SubmissionIndex, Wei
 from zarathustra.formats.limits import MAX_REPORT_BYTES
@@ -57,6 +65,9 @@ class Progress:
         price: A sealed model's price in wei, once it is offered.
         is_key_published: Whether a sealed model's key is on chain, which makes it public. None for a plain model.
         is_key_awaited: Whether a winner's reward waits for that key.
+        overtaken: Why a rival's win has sent the model back unscored, if it has. `explanation` is then this text.
+        overtaken_by: The submission that was the champion at that time.
+        worth_wei: An estimate of what the returned model would earn against that champion, if its offer implies one.
     """
 
     project_id: ProjectId
@@ -77,6 +88,9 @@ class Progress:
     price: Wei | None = None
     is_key_published: bool | None = None
     is_key_awaited: bool = False
+    overtaken: str = ""
+    overtaken_by: SubmissionIndex | None = None
+    worth_wei: Wei | None = None
 
     def __repr__(self) -> str:
         rows = {"submission": f"{self.index} of project {self.project_id}", "status": self.status}
@@ -103,6 +117,8 @@ class Progress:
         """What the outcome means and what to do next."""
         if self.index == BASELINE_INDEX:
             return explain_baseline(self.submission.outcome, self.reason)
+        if self.overtaken:
+            return self.overtaken
         if self.prize:
             return f"Operators confirmed the claim on the hidden test set, and it has won {self.prize}."
         if self.submission.outcome is Outcome.IMPROVED and self.is_key_published is False:
@@ -115,6 +131,7 @@ class Progress:
             is_claim=self.is_claim,
             kind=self.kind,
             miss=self.miss,
+            is_fee_lost=None if self.lost_bond_wei is None else self.lost_bond_wei > 0,
             is_sealed=self.is_sealed,
         )
 
@@ -143,6 +160,7 @@ async def fetch_progress(reader: Reader, project_id: ProjectId, index: Submissio
     # The reward is read first, because a key that arrives in between would otherwise look like an undone win.
     withheld = await reader.market.fetch_withheld(project_id, index) if is_sealed and has_won else None
     offer = await reader.market.fetch_offer(project_id, index) if is_sealed else None
+    returned = _find_last_event(seen, SubmissionReturned)
     return Progress(
         project_id=project_id,
         index=index,
@@ -162,6 +180,9 @@ async def fetch_progress(reader: Reader, project_id: ProjectId, index: Submissio
         price=None if offer is None else offer.price,
         is_key_published=None if offer is None else offer.key is not None,
         is_key_awaited=withheld is not None and withheld.status is RewardStatus.AWAITING_KEY,
+        overtaken=await _explain_return(reader, project, returned, offer) if returned else "",
+        overtaken_by=returned.champion_index if returned else None,
+        worth_wei=estimate_worth(returned) if returned else None,
     )
 
 
@@ -169,7 +190,7 @@ async def log_result(reader: Reader, project_id: ProjectId, index: SubmissionInd
     """Log a final submission's reward or, if a sealed model has earned none, the reason."""
     with suppress(Retry):  # an outage must not make a finished submission look failed
         progress = await fetch_progress(reader, project_id, index)
-        if progress.is_key_published is False:
+        if progress.is_key_published is False or progress.overtaken:
             log_notice(Notice("outcome", f"{progress.submission.outcome.name}. {progress.explanation}"))
         elif progress.reward:
             log_notice(Notice("reward", str(progress.reward)))
@@ -260,6 +281,13 @@ async def _fetch_miss(
         bound=submission.gain_lower_bound,
         min_gain=project.min_gain,
     )
+
+
+async def _explain_return(
+    reader: Reader, project: StoredProject, returned: SubmissionReturned, offer: Offer | None
+) -> str:
+    token = await reader.tokens.fetch(project.token)
+    return explain_returned(returned, token, is_plain=offer is None)
 
 
 async def _fetch_lost_bond(

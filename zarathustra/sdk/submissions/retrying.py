@@ -11,7 +11,9 @@ from zarathustra.sdk.network.polling import POLL_SECONDS
 from zarathustra.telemetry.log import get_logger
 from zarathustra.telemetry.status_line import clear_status_line
 
-PERMANENT_REVERTS: Final = frozenset({"RevealTooLate", "WrongCommitment", "NotContributor", "BadSignature"})
+PERMANENT_REVERTS: Final = frozenset(
+    {"RevealTooLate", "WrongCommitment", "NotContributor", "BadSignature", "OfferOutdated"}
+)
 
 
 @dataclass(frozen=True)

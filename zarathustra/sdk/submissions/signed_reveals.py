@@ -5,7 +5,7 @@ plain model, but not a sealed one, because it lacks the key.
 
     signed-reveal/1    JSON; operators must be able to fetch the model from somewhere else
     signed-reveal/2    the same JSON, then SEPARATOR, then the model's bytes
-    signed-reveal/3    an offer: JSON that adds `price` and `key_hash`, then optionally SEPARATOR and the sealed file
+    signed-reveal/3    an offer: JSON that adds its `OfferTerms`, then optionally SEPARATOR and the sealed file
 """
 
 import json
@@ -33,7 +33,7 @@ from zarathustra.sdk.submissions.tickets import (
     describe_commitment,
     parse_document,
     parse_hex_field,
-    parse_price_field,
+    parse_offer_amounts,
     parse_ticket,
     parse_uint_field,
 )
@@ -103,7 +103,8 @@ def _encode(signed: SignedReveal, plain_format: str) -> str:
 
 def describe_public_ticket(ticket: Ticket) -> dict[str, object]:
     """Return the JSON fields for what a reveal or an offer publishes. They never include a model's key."""
-    terms = {"price": str(ticket.offer.price), "key_hash": format_data(ticket.offer.key_hash)} if ticket.offer else {}
+    offer = ticket.offer
+    terms = {**offer.describe_amounts(), "key_hash": format_data(offer.key_hash)} if offer else {}
     return {"ticket": describe_commitment(ticket), **terms}
 
 
@@ -112,7 +113,8 @@ def parse_public_ticket(document: dict[str, Any], *, is_offer: bool) -> Ticket:
     ticket = parse_ticket(json.dumps(document.get("ticket")))
     if not is_offer:
         return ticket
-    return replace(ticket, offer=OfferTerms(parse_price_field(document), parse_hex_field(document, "key_hash", 32)))
+    price, paid_limit = parse_offer_amounts(document)
+    return replace(ticket, offer=OfferTerms(price, parse_hex_field(document, "key_hash", 32), paid_limit))
 
 
 def read_packed(path: Path) -> tuple[str, bytes | None]:
@@ -154,7 +156,8 @@ def load_reveal(path: Path) -> SignedReveal:
 
 def compute_offer_digest(ticket: Ticket, offer: OfferTerms) -> Digest:
     """Return the digest that lets anybody send an offer. It has no index, so it can be signed before the commit."""
-    return offer_digest(Domain(ticket.chain_id, ticket.market), ticket.commitment, offer.price, offer.key_hash)
+    domain = Domain(ticket.chain_id, ticket.market)
+    return offer_digest(domain, ticket.commitment, offer.price, offer.key_hash, offer.paid_limit)
 
 
 def _compute_digest(ticket: Ticket, index: SubmissionIndex) -> Digest:

@@ -37,6 +37,7 @@ from zarathustra.sdk.submissions.contributor import (
     is_unfinished,
     probe_upload,
     read_saved_parameters,
+    validate_offer_terms,
 )
 from zarathustra.sdk.submissions.pricing import MinReward, fetch_pricing
 from zarathustra.sdk.submissions.recipients import validate_recipients
@@ -195,12 +196,13 @@ async def _commit_for(client: Client, entry: SignedEntry) -> SubmissionIndex:
         index = await reader.market.find_submission(entry.project_id, entry.commitment, first)
     if index is not None:
         return index
+    project = await reader.market.fetch_stored_project(entry.project_id)
     if offer is not None:
         cure = "ask its author to run `sign-entry` again"
+        validate_offer_terms(project, offer.ticket.offer, cure=cure)
         await validate_recipients(reader, entry.project_id, read_header(offer.file).recipients, cure=cure)
         validate_funds(await quote_submission(reader, client.address, entry.project_id))
         await (reader.artefacts.probe() if client.writer else probe_upload(reader, entry.project_id, len(offer.file)))
-    project = await reader.market.fetch_stored_project(entry.project_id)
     value = await prepare_payment(client, project.token, project.bond, to=entry.market)
     return await client.market.commit_for(
         entry.project_id, entry.commitment, entry.author, entry.signature, value=value

@@ -8,9 +8,9 @@
     <folder>/<chain id>-<project id>-<commitment>.payment         payment journal, as in `payment_folder.py`
     <folder>/finished/<chain id>-<project id>-<commitment>.json   archived ticket: the submission is final
 
-A plain model has a `ticket/1`. A sealed one has a `ticket/2`, which adds its key and its price. Only the price ever
-changes. A ticket does not store the submission's index, which is read from the chain. The file is enough to find and
-decrypt the model, so only its owner can read it.
+A plain model has a `ticket/1`. A sealed one has a `ticket/2`, which adds its key and its offer's terms. Only those
+terms ever change. A ticket does not store the submission's index, which is read from the chain. The file is enough to
+find and decrypt the model, so only its owner can read it.
 """
 
 import fnmatch
@@ -66,6 +66,12 @@ class OfferTerms:
 
     price: Wei
     key_hash: bytes
+    paid_limit: Wei | None = None  # see `core.returned_offers`; None on a market whose offers have none
+
+    def describe_amounts(self) -> dict[str, str]:
+        """Return the JSON fields that `parse_offer_amounts` reads."""
+        limit = {} if self.paid_limit is None else {"paid_limit": str(self.paid_limit)}
+        return {"price": str(self.price), **limit}
 
 
 @dataclass(frozen=True)
@@ -99,11 +105,11 @@ class Ticket:
     def seller(self) -> Seller:
         return Seller(self.market, self.project_id, self.contributor)
 
-    def with_price(self, price: Wei) -> "Ticket":
+    def with_price(self, price: Wei, paid_limit: Wei | None = None) -> "Ticket":
         """Return a sealed model's ticket with an offer at this price."""
         if self.seal is None:
             raise ValueError("only a sealed model has a price")
-        return replace(self, offer=OfferTerms(price, hash_key(self.seal.key)))
+        return replace(self, offer=OfferTerms(price, hash_key(self.seal.key), paid_limit))
 
     @property
     def commitment(self) -> bytes:
@@ -141,7 +147,7 @@ def encode_ticket(ticket: Ticket) -> str:
             "key": "0x" + seal.key.hex(),
             "operator_set": seal.recipients.set_id,
             "recipients": ["0x" + key.hex() for key in seal.recipients.keys],
-            "price": str(ticket.offer.price),
+            **ticket.offer.describe_amounts(),
             "is_price_stated": seal.is_price_stated,
         }
     return json.dumps(document, indent=2) + "\n"
@@ -175,7 +181,7 @@ def parse_ticket(text: str) -> Ticket:
     )
     if document["format"] == FORMAT:
         return ticket
-    return replace(ticket, seal=_parse_seal(document)).with_price(parse_price_field(document))
+    return replace(ticket, seal=_parse_seal(document)).with_price(*parse_offer_amounts(document))
 
 
 def _parse_seal(document: dict[str, Any]) -> Seal:
@@ -245,7 +251,7 @@ class TicketFolder:
         return path, ticket
 
     def save_price(self, path: Path, ticket: Ticket) -> None:
-        """Replace a ticket with one that differs only in its price. Raises Invalid(BAD_TICKET)."""
+        """Replace a ticket with one that differs only in its offer's terms. Raises Invalid(BAD_TICKET)."""
         with self._lock_for_writing(path):
             replace_file(path, encode_ticket(ticket).encode(), mode=PRIVATE)
 
@@ -482,11 +488,17 @@ def parse_uint_field(document: dict[str, Any], name: str) -> int:
     return value
 
 
-def parse_price_field(document: dict[str, Any]) -> Wei:
-    """Return the field `price`, a string of digits because JavaScript rounds large numbers. Raises Invalid."""
-    digits = _take_text(document, "price")
+def parse_offer_amounts(document: dict[str, Any]) -> tuple[Wei, Wei | None]:
+    """Return the field `price`, and the optional field `paid_limit`. Raises Invalid(BAD_TICKET)."""
+    paid_limit = _parse_amount_field(document, "paid_limit") if "paid_limit" in document else None
+    return _parse_amount_field(document, "price"), paid_limit
+
+
+def _parse_amount_field(document: dict[str, Any], name: str) -> Wei:
+    """Return an amount, which is a string of digits because JavaScript rounds large numbers."""
+    digits = _take_text(document, name)
     if re.fullmatch("[0-9]{1,29}", digits) is None or int(digits) > MAX_PRICE:
-        raise Invalid(Reason.BAD_TICKET, "price is not a whole number of wei")
+        raise Invalid(Reason.BAD_TICKET, f"{name} is not a whole number of wei")
     return Wei(int(digits))
 
 

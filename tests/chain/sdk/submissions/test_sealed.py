@@ -5,6 +5,7 @@ import json
 import shutil
 import stat
 from dataclasses import dataclass, field, replace
+from functools import partial
 from pathlib import Path
 from unittest.mock import AsyncMock
 
@@ -19,7 +20,7 @@ from tests.kit.chain.releases import on_unsealed_contracts
 from tests.kit.dry_runs import EXPOSED, FORCED, UNTRIED, lack_sandbox, never_score, predict
 from tests.kit.line_project import LINE_TERMS, build_artefacts, build_model, open_with_key
 from tests.kit.waiting import within
-from zarathustra.chain.contract_releases import NEWEST, SEVENTH
+from zarathustra.chain.contract_releases import EIGHTH, NEWEST, SEVENTH
 from zarathustra.chain.contracts import COIN
 from zarathustra.chain.stored import RewardStatus
 from zarathustra.core.errors import Invalid, Retry
@@ -173,8 +174,67 @@ async def test_gain_that_the_evaluator_shrinks_misses_the_price_and_says_so(trai
     await trainer.market.certify(improve(GAIN // 2 - 1))
     progress = await trainer.fetch_progress()
     assert progress.submission.outcome is Outcome.NOT_IMPROVED
-    assert "below its price of 0.4 ETH" in progress.explanation
+    assert "the lowest reward that you accept is 0.4 ETH" in progress.explanation
     await trainer.assert_secret(entered)
+
+
+async def overtake(trainer, *, gain, **options):
+    """Submit behind a rival that then wins, and let the queue move on."""
+    await trainer.market.commit_and_offer(1, OTHER)
+    entered = await trainer.submit(**options)
+    await trainer.market.certify(improve(gain))
+    await trainer.market.owner_market.advance(1, 1)
+    return entered
+
+
+async def test_overtaken_model_comes_back_with_its_bond_and_learns_what_it_would_earn(trainer):
+    entered = await overtake(trainer, gain=3 * GAIN // 4)
+    await within(wait_until_settled(trainer.client, trainer.tickets, entered))
+
+    progress = await trainer.fetch_progress(entered.index)
+    assert (progress.submission.outcome, progress.lost_bond_wei) == (Outcome.CANCELLED, 0)
+    assert (progress.overtaken_by, progress.worth_wei) == (1, REWARD // 5)
+    assert "Submission 1 won first" in progress.explanation
+    assert "would earn about 0.16 ETH now" in progress.explanation
+    await trainer.assert_secret(entered)
+
+
+@pytest.mark.parametrize(
+    ("market", "gain", "min_reward"),
+    [(NEWEST, GAIN // 4, None), (NEWEST, 3 * GAIN // 4, "0.1 ETH"), (EIGHTH, 3 * GAIN // 4, None)],
+    ids=["small rival", "low stated price", "0.12.0"],
+    indirect=["market"],
+)
+async def test_model_is_scored_after_a_rivals_win_unless_its_offer_says_otherwise(trainer, gain, min_reward):
+    entered = await overtake(trainer, gain=gain, min_reward=min_reward)
+    assert (await trainer.market.reader.fetch_stored_submission(1, entered.index)).status is SubmissionStatus.EVALUATING
+
+
+async def test_one_reward_is_sold_in_steps_and_a_price_above_the_remainder_is_refused(trainer):
+    market, submit = trainer.market, partial(enter, trainer.client, trainer.tickets, 2, MODEL, accepted=EXPOSED)
+    await publish(market, replace(TERMS, pool=ETHER), artefacts=build_artefacts())
+    await market.win_sealed(2, OTHER, improve(GAIN))
+    score = predict(Outcome.IMPROVED, gain=GAIN, champion=900_000 + GAIN)
+    assert await list_refused(submit(score=score, min_reward="0.3 ETH")) == ["unreachable-price"]
+
+    await submit(score=score)
+    assert (await market.reader.fetch_offer(2, 2)).price == (ETHER - REWARD) // 2
+    assert (await market.open_task()).input.rewards.rewards_paid == REWARD
+    await market.certify(Verdict(Code.VALID, 900_000 + GAIN, 900_000 + 2 * GAIN, GAIN))
+
+    assert (await market.reader.fetch_stored_project(2)).rewards_paid == ETHER
+    with pytest.raises(Invalid, match="pool cannot pay"):
+        await enter(trainer.client, trainer.tickets, 2, build_model(0.7), score=score, accepted=EXPOSED)
+
+
+async def test_sponsor_pays_no_bond_for_an_offer_that_a_win_has_outdated(trainer):
+    payer = open_with_key(trainer.market, ACCOUNTS[OWNER])
+    ticket = await prepare_entry(trainer.client, trainer.tickets, 1, MODEL, score=WINS, accepted=EXPOSED)
+    entry = sign_entry(ACCOUNTS[CONTRIBUTOR], ticket, payer.address, trainer.tickets)
+    await trainer.market.win_sealed(1, OTHER, improve(GAIN))
+    with pytest.raises(Invalid, match="other wins have left less"):
+        await pay_entry(payer, entry)
+    assert (await trainer.market.reader.fetch_stored_project(1)).submission_count == 2
 
 
 async def test_outage_buys_no_extension_and_the_model_is_submitted_again(trainer):

@@ -7,6 +7,7 @@ from pathlib import Path
 import pytest
 
 from tests.kit.chain.deployment import DEPLOYMENT
+from zarathustra.chain.contract_releases import EIGHTH
 from zarathustra.core.types import Address, Wei
 from zarathustra.sdk.projects.definition import Artefacts, Terms
 from zarathustra.sdk.projects.terms import parse_terms
@@ -60,3 +61,9 @@ def test_payment_started_by_release_0_11_0_is_found(terms: str, journals: Path) 
     begin_payment(journals / f"31337-{DIGESTS[terms]}.json")
     project = replace(PROJECT, terms=parse_terms(terms, ANY_LIMITS))
     assert open_project_payment(DEPLOYMENT, Address(b"\x07" * 20), project).is_begun
+
+
+def test_payment_with_a_default_pool_is_found_after_the_network_gets_the_new_market(journals: Path) -> None:
+    project = replace(PROJECT, terms=parse_terms(CAPPED.replace("pool = 6000\n", ""), ANY_LIMITS))
+    older, account = replace(DEPLOYMENT, release=EIGHTH), Address(b"\x07" * 20)
+    assert open_project_payment(older, account, project).path == open_project_payment(DEPLOYMENT, account, project).path

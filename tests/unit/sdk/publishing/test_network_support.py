@@ -9,14 +9,16 @@ from tests.kit.chain.competition import ARTEFACTS as COMPETITION
 from tests.kit.chain.competition import PRIZE_ARTEFACTS, PRIZE_TERMS
 from tests.kit.chain.deployment import DEPLOYMENT, build_record
 from tests.kit.simnet.projects import ARTEFACTS, TERMS
-from zarathustra.chain.contract_releases import FOURTH, NEWEST, SECOND, SIXTH, THIRD, Release
+from zarathustra.chain.contract_releases import EIGHTH, FOURTH, NEWEST, SECOND, SIXTH, THIRD, Release
 from zarathustra.core.errors import Invalid
 from zarathustra.core.findings import Rule
 from zarathustra.core.project import RewardRule
 from zarathustra.core.types import Micro
 from zarathustra.sdk.network.config import Network, NetworkFile
 from zarathustra.sdk.projects.definition import Artefacts, Terms
-from zarathustra.sdk.publishing.network_support import validate_network_file
+from zarathustra.sdk.projects.terms import parse_terms
+from zarathustra.sdk.publishing.folders import ANY_LIMITS
+from zarathustra.sdk.publishing.network_support import reduce_terms, validate_network_file
 
 BARE = Network((), "", DEPLOYMENT, engines=(), formats=())
 CAPPED = replace(TERMS, reward_rule=RewardRule.CAPPED)
@@ -74,3 +76,20 @@ def test_old_contracts_are_refused(release: Release, artefacts: Artefacts, terms
 def test_cap_that_the_terms_may_lose_is_an_objection() -> None:
     (finding,) = validate_network_file(with_contracts(SIXTH), ARTEFACTS, replace(CAPPED, allow_uncapped=True))
     assert finding.rule is Rule.DROPPED_CAP
+
+
+@pytest.mark.parametrize(
+    ("release", "lines", "rewards"),
+    [
+        (NEWEST, 'reward_rule = "capped"', 1),
+        (NEWEST, 'reward_rule = "fixed"', 1),
+        (NEWEST, 'reward_rule = "linear"', 2),
+        (EIGHTH, 'reward_rule = "capped"', 2),
+        (EIGHTH, 'reward_rule = "capped"\npool = "1 ETH"', 1),
+        (NEWEST, 'reward_rule = "capped"\npool = "3 ETH"', 3),
+    ],
+)
+def test_default_pool_is_one_reward_unless_a_small_win_would_end_the_project(release, lines, rewards):
+    amounts = 'max_reward = "1 ETH"\nbudget = "1 ETH"\nbond = "0.1 ETH"\nfee = "0.01 ETH"\nreward_rate = "1000 gwei"'
+    terms = reduce_terms(parse_terms(f"{amounts}\n{lines}", ANY_LIMITS), release)
+    assert reduce_terms(terms, release).pool == terms.pool == rewards * terms.max_reward

@@ -34,7 +34,7 @@ def settle(outcome: Outcome, gain: int = 0) -> events.SubmissionSettled:
 
 def test_miss_below_the_price_names_both_amounts():
     text = tell(CREATED, REVEALED, OFFERED, settle(Outcome.NOT_IMPROVED, gain=200))
-    assert "at most 2 ETH, which is below its price of 50 ETH" in text
+    assert "below your price: it earns at most 2 ETH, and the lowest reward that you accept is 50 ETH" in text
 
 
 def test_plain_reveal_after_a_reorg_forgets_the_offer():
@@ -60,3 +60,11 @@ def test_awaited_key_names_the_reward_and_the_block_of_the_undo():
     text = tell(CREATED, events.KeyAwaited(PROJECT, FIRST, ETHER, 3_700))
     assert "reward of 1 ETH waits" in text
     assert "from block 3700 on" in text
+
+
+def test_returned_offer_names_the_winner_and_what_the_model_would_earn():
+    returned = events.SubmissionReturned(PROJECT, FIRST, 7, 60 * ETHER, 140 * ETHER, 50 * ETHER, 45 * ETHER)
+    text = tell(CREATED, REVEALED, OFFERED, returned)
+    assert "Submission 7 won first" in text
+    assert "whole bond" in text
+    assert "would earn about 35 ETH now" in text

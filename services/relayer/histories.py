@@ -1,6 +1,7 @@
 """Each account's list of entries, with its notes. The lists are public, and outlast the competition's files.
 
 They repeat the rounded scores that uploads were answered with, so they disclose nothing more about the labels.
+In a class, only the student and the host get the notes, which also have the names of the student's files.
 """
 
 import asyncio
@@ -12,7 +13,7 @@ from services.relayer.counting import Counting
 from services.relayer.leaderboards import UPLOADS_PER_ROW
 from services.relayer.policy import decline
 from services.relayer.registrations import Registrations
-from services.relayer.revisions import Revision, replacing
+from services.relayer.revisions import Revision, replacing, validate_time
 from services.relayer.tables.models import Models
 from services.relayer.tables.notes import Note
 from zarathustra.core.errors import Invalid
@@ -20,8 +21,9 @@ from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Address, ProjectId
 from zarathustra.relaying.codec import encode
 from zarathustra.relaying.history import MAX_ENTRIES
-from zarathustra.relaying.messages import MAX_COMMITMENTS, NoteRequest, require_signer, validate_note
-from zarathustra.relaying.responses import Entered, HistoryRow
+from zarathustra.relaying.messages import MAX_COMMITMENTS, NoteRequest, NotesAccess, require_signer, validate_note
+from zarathustra.relaying.responses import Entered, History, HistoryRow
+from zarathustra.signing.ecdsa import recover_address
 
 MAX_LISTED_BYTES: Final = 6 << 20  # about 10,000 entries; a portal accepts 8 MiB
 
@@ -78,6 +80,21 @@ class Histories:
     def list_projects(self, account: Address) -> Entered:
         known, entered = self._tables.competitions.list_all(), self._tables.entrants.list_projects(account)
         return Entered(tuple(one for one in known if one in entered or self._tables.notes.has_any(one, account)))
+
+    def read(self, snapshot: Snapshot, account: Address, access: NotesAccess | None) -> History:
+        """Return an account's entries. A class's notes need `access`, signed by the student or the host."""
+        project_id = snapshot.project_id
+        history = History(self.list_rows(project_id, account), self._tables.leaderboards.get_baseline(project_id))
+        if snapshot.is_class and not self._may_read_notes(snapshot, account, access):
+            return history.without_notes()
+        return history
+
+    def _may_read_notes(self, snapshot: Snapshot, account: Address, access: NotesAccess | None) -> bool:
+        if access is None:
+            return False
+        validate_time(access.time, None, self._context.now)
+        digest = self._context.digests.notes_access(snapshot.project_id, account, access.time)
+        return recover_address(digest, access.signature) in (account, snapshot.project.owner)
 
     def list_rows(self, project_id: ProjectId, account: Address) -> tuple[HistoryRow, ...]:
         """Return an account's latest entries, the oldest first. A private model has no score on the test set."""

@@ -1,7 +1,6 @@
 """Display names and team members. They prove nothing about who holds an account.
 
-A name is unique at one relayer. A student has a new account in each class, so she may reuse a name that no classmate
-has. Anybody can host a class, so a reused name is shown only in classes.
+A name is unique at one relayer. Classes show none of them, because a student could take a classmate's.
 """
 
 import unicodedata
@@ -51,10 +50,7 @@ class DisplayNames:
         known = Revision(earlier.name, earlier.time) if earlier else None
         if known == (new := Revision(request.name, request.time)):  # a replay must not use up the author's quota
             return
-        is_unique = not self._tables.names.is_taken(request.name, account)
-        may_reuse = self._tables.classes.has_student(account)
-        classmates = map(normalize_name, self._tables.names.list_classmate_names(account))
-        if not (is_unique or may_reuse) or normalize_name(request.name) in classmates:
+        if self._tables.names.is_taken(request.name, account):
             raise Invalid(Reason.BAD_ARGUMENT, f"the name {request.name} is taken")
         if any(map(_mixes_scripts, request.name.split())):
             raise Invalid(Reason.BAD_ARGUMENT, "a word in a name must not mix Latin, Cyrillic and Greek letters")
@@ -63,7 +59,7 @@ class DisplayNames:
             raise decline("the relayer takes no more names")
         with replacing(self._context, f"name {account.hex()}", known, new):
             self._take_quota(account, client)
-            self._tables.names.save_name(request, is_unique=is_unique)
+            self._tables.names.save_name(request)
 
     def accept_team(self, request: TeamRequest, client: str) -> None:
         """Set or remove the names of the people who share an account. Raises Invalid if they are malformed."""
@@ -90,8 +86,7 @@ class DisplayNames:
         return Teams(self._tables.names.list_teams())
 
     def list_names(self) -> Names:
-        names = self._tables.names
-        return Names(names.list_signed_names(are_unique=True), names.list_signed_names(are_unique=False))
+        return Names(self._tables.names.list_signed_names())
 
 
 def _mixes_scripts(word: str) -> bool:

@@ -1,7 +1,7 @@
 """The relayer's responses. Scores are in on-chain millionths, where higher is better, and times are Unix seconds."""
 
 from collections.abc import Iterable
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from enum import StrEnum
 from typing import Final
 
@@ -233,10 +233,14 @@ class HistoryRow:
 
 @dataclass(frozen=True)
 class History:
-    """Entries in a competition, each account's oldest first."""
+    """Entries in a competition, each account's oldest first. In a class, a public list `hides_notes`."""
 
     rows: tuple[HistoryRow, ...]
     baseline: Baseline | None = None
+    hides_notes: bool = False
+
+    def without_notes(self) -> "History":
+        return History(tuple(replace(row, note=None) for row in self.rows), self.baseline, hides_notes=True)
 
 
 @dataclass(frozen=True)
@@ -268,6 +272,7 @@ class RankingRow:
     public_place: int | None
     move: int | None
     code: CodeRequest | None = None  # the signed link to the entrant's source code
+    gain: Micro | None = None  # the gain that operators would certify, if they or the relayer have scored the entry
 
 
 @dataclass(frozen=True)
@@ -281,13 +286,9 @@ class Ranking:
 
 @dataclass(frozen=True)
 class Names:
-    """Display names, each with its account's signature.
-
-    `names` are unique at the relayer. Those `in_classes` are not, so they must be shown only in a class.
-    """
+    """Display names, each with its account's signature. They are unique at the relayer."""
 
     names: tuple[NameRequest, ...]
-    in_classes: tuple[NameRequest, ...] = ()
 
 
 @dataclass(frozen=True)

@@ -1,7 +1,7 @@
 """The table `classes`. Its times are the chain's, so a wrong clock on this machine deletes nothing."""
 
 from services.relayer.database import Queries
-from zarathustra.core.types import Address, ProjectId
+from zarathustra.core.types import ProjectId
 
 
 class ClassTable(Queries):
@@ -9,9 +9,6 @@ class ClassTable(Queries):
 
     def add(self, project_id: ProjectId) -> None:
         self._database.write("INSERT OR IGNORE INTO classes (project) VALUES (?)", project_id)
-
-    def has_student(self, account: Address) -> bool:
-        return self._database.has_row("SELECT 1 FROM students WHERE account = ?", account)
 
     def get_host_grades(self, project_id: ProjectId) -> bool | None:
         """Return a class's published rule `hostGrades`, or None if the relayer has not read it."""

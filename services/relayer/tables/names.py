@@ -3,6 +3,7 @@
 from collections.abc import Iterable
 
 from services.relayer.database import Queries
+from zarathustra.core.formatting.classes import name_student
 from zarathustra.core.types import Address
 from zarathustra.relaying.messages import NameRequest, TeamRequest, normalize_name
 
@@ -10,9 +11,9 @@ from zarathustra.relaying.messages import NameRequest, TeamRequest, normalize_na
 class NameTables(Queries):
     """Display names and team members. A removed one leaves an empty row, whose time stops replays."""
 
-    def save_name(self, request: NameRequest, *, is_unique: bool) -> None:
-        """Store a name. Only a unique one is reserved in the column `normalized`, and shown outside classes."""
-        reserved = normalize_name(request.name) if is_unique and request.name else None
+    def save_name(self, request: NameRequest) -> None:
+        """Store a name, and reserve it in the column `normalized`. Old rows that lack a reservation are not shown."""
+        reserved = normalize_name(request.name) if request.name else None
         values = request.account, request.name, reserved, request.time, request.signature
         self._database.write("INSERT OR REPLACE INTO names VALUES (?, ?, ?, ?, ?)", *values)
 
@@ -28,24 +29,19 @@ class NameTables(Queries):
         query = "SELECT 1 FROM names WHERE normalized = ? AND account != ?"
         return self._database.has_row(query, normalize_name(name), account)
 
-    def list_classmate_names(self, account: Address) -> list[str]:
-        query = (
-            "SELECT name FROM names WHERE name != '' AND account != ?1 AND account IN"
-            " (SELECT account FROM students WHERE project IN (SELECT project FROM students WHERE account = ?1))"
-        )
-        return self._database.read_column(query, account)
-
-    def list_signed_names(self, *, are_unique: bool) -> tuple[NameRequest, ...]:
-        query = "SELECT account, name, time, signature FROM names WHERE name != '' AND (normalized IS NOT NULL) = ?"
-        return tuple(NameRequest(*row) for row in self._database.read(query, are_unique))
+    def list_signed_names(self) -> tuple[NameRequest, ...]:
+        query = "SELECT account, name, time, signature FROM names WHERE normalized IS NOT NULL"
+        return tuple(NameRequest(*row) for row in self._database.read(query))
 
     def list_names(self) -> dict[Address, str]:
         return self._database.read_pairs("SELECT account, name FROM names")
 
     def list_shown_names(self, accounts: Iterable[Address], *, is_class: bool) -> dict[Address, str]:
         """Return the names with which accounts appear in a competition, or empty ones."""
-        query = "SELECT name FROM names WHERE account = ? AND (? OR normalized IS NOT NULL)"
-        return {account: self._database.read_value(query, account, is_class) or "" for account in accounts}
+        if is_class:
+            return {account: name_student(account) for account in accounts}
+        query = "SELECT name FROM names WHERE account = ? AND normalized IS NOT NULL"
+        return {account: self._database.read_value(query, account) or "" for account in accounts}
 
     def count_names(self) -> int:
         return int(self._database.read_value("SELECT count(*) FROM names"))

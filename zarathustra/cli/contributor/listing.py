@@ -4,7 +4,7 @@ import asyncio
 from collections.abc import Collection, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
-from functools import partial
+from functools import cache, partial
 
 import click
 
@@ -32,6 +32,7 @@ from zarathustra.core.outcomes import SCORED
 from zarathustra.core.project import SubmissionStatus
 from zarathustra.core.types import Address, ProjectId
 from zarathustra.formats.measures import Measure
+from zarathustra.relaying.client import Sign
 from zarathustra.relaying.history import ListedEntry
 from zarathustra.sdk.competitions.entrant.entrant_warnings import find_missing_tickets
 from zarathustra.sdk.competitions.entrant.entry_lists import EntryList, fetch_entered_projects, fetch_entry_list
@@ -44,6 +45,7 @@ from zarathustra.sdk.projects.scoring import fetch_measure, is_in_competition
 from zarathustra.sdk.submissions.contributor import is_unfinished
 from zarathustra.sdk.submissions.progress import list_submissions
 from zarathustra.sdk.submissions.tickets import Ticket, TicketFolder
+from zarathustra.signing.ecdsa import sign_digest
 
 
 @click.command("list")
@@ -83,7 +85,8 @@ def list_command(
     notify = partial(print_notice, Steps(as_json=as_json))
     failures = found.failures + read(network, lambda reader: find_missing_tickets(reader, tickets, address, notify))
     local = [ticket for _path, ticket in found.tickets]
-    lists = read(network, lambda reader: _fetch_lists(reader, address, chosen, local, entries))
+    sign = _build_lazy_signer(account)
+    lists = read(network, lambda reader: _fetch_lists(reader, address, chosen, local, entries, sign))
     if as_json:
         stages = _build_documents(lists, positions)
         measures = read(network, lambda reader: _fetch_measures(reader, {entry.project_id for entry in entries}))
@@ -99,8 +102,19 @@ def list_command(
         click.echo(f"\ninterrupted: {len(unfinished)}; finish with `{GO_ON}`, or you may lose a bond")
 
 
+def _build_lazy_signer(account: Account) -> Sign:
+    """Return a signer that decrypts the key at its first use, because only a class's notes need one."""
+    unlock = cache(account.unlock)
+    return lambda digest: sign_digest(unlock(), digest)
+
+
 async def _fetch_lists(
-    reader: Reader, account: Address, chosen: ProjectId | None, tickets: Sequence[Ticket], submissions: Sequence[Entry]
+    reader: Reader,
+    account: Address,
+    chosen: ProjectId | None,
+    tickets: Sequence[Ticket],
+    submissions: Sequence[Entry],
+    sign: Sign,
 ) -> list[EntryList]:
     """List the entries in the `chosen` competition, or in all that relayers, tickets and submissions lead to."""
     projects, warnings = await fetch_entered_projects(reader, account) if chosen is None else ({chosen}, [])
@@ -110,7 +124,7 @@ async def _fetch_lists(
     for project_id in sorted(projects):
         with suppress(Invalid):  # it is no competition
             known = [one.commitment for one in tickets if one.project_id == project_id]
-            lists.append(await fetch_entry_list(reader, project_id, account, known))
+            lists.append(await fetch_entry_list(reader, project_id, account, known, sign=sign))
     for text in dict.fromkeys([*warnings, *(text for one in lists for text in one.warnings)]):
         echo_warning(text)
     return [replace(one, warnings=()) for one in lists if one.entries]
@@ -132,7 +146,7 @@ def _echo_tables(network: Network, submissions: Sequence[Entry], lists: Sequence
     if submissions or not lists:
         scored = {one.project_id for one in submissions if one.submission.outcome in SCORED}
         measures = read(network, lambda reader: _fetch_measures(reader, scored))
-        names = ("project", "#", "status", "outcome", "score", "gain at least")
+        names = ("project", "#", "status", "outcome", "score", "counted gain")
         echo_table(names, [_describe_entry(one, measures) for one in submissions])
     if lists:
         blank_line = "\n" if submissions else ""

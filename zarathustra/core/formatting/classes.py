@@ -1,8 +1,9 @@
-"""The published rule of a class that its host grades, and the ways in which a class ends."""
+"""The published rule of a class that its host grades, the names of students, and the ways in which a class ends."""
 
 from typing import Final
 
 from zarathustra.core.competition import Competition, Ending
+from zarathustra.core.types import Address
 
 HOST_GRADES_RULE: Final = (
     "After the deadline, the host can read each entry that counts, and grades it on the test set. The server keeps "
@@ -16,6 +17,11 @@ _UNRELEASED_ENDINGS: Final = {
     Ending.UNCHECKED: "operators gave no verdict on the test set in time",
     Ending.ABANDONED: "the network could not run the competition",
 }
+
+
+def name_student(account: Address) -> str:
+    """Return a student's pseudonym. A class shows no chosen names, because a student could take a classmate's."""
+    return f"Student {account[:3].hex().upper()}"
 
 
 def describe_unreleased_ending(competition: Competition) -> str:

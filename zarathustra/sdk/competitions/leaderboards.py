@@ -205,7 +205,9 @@ async def fetch_leaderboards(reader: Reader, project_id: ProjectId) -> Leaderboa
         rows = _merge_rows([row for row in chain(ranking.rows, *others) if row.account not in revoked], board, winner)
         rows = tuple(FinalRow(**vars(row), value=convert(row.score)) for row in rows)
         ranking = replace(ranking, is_over=competition.phase.is_over, rows=rows)
-    teams = await _fetch_teams(relayers, {row.account for one in (board, ranking) if one for row in one.rows})
+    accounts = {row.account for one in (board, ranking) if one for row in one.rows}
+    is_class = competition.is_by_invitation and not terms.project.max_reward
+    teams = {} if is_class else await _fetch_teams(relayers, accounts)
     rule = "" if competition.phase.is_over else terms.describe()
     if terms.winner:
         rule = f"The winner got {terms.winner.amount}."

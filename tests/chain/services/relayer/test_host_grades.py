@@ -2,6 +2,7 @@
 
 import json
 from dataclasses import replace
+from functools import partial
 
 import pytest
 
@@ -24,13 +25,15 @@ from tests.kit.signing.join_codes import create_join_code
 from zarathustra.chain.calls import fetch_head
 from zarathustra.core.competition import Choice, Phase
 from zarathustra.core.errors import Invalid, Retry
+from zarathustra.core.formatting.classes import name_student
 from zarathustra.core.outcomes import Code
 from zarathustra.core.reasons import Reason
+from zarathustra.core.types import ZERO32
 from zarathustra.formats.release_key import decrypt_entry
 from zarathustra.relaying.codes import Problem, Refusal
 from zarathustra.relaying.public_split import encode_predictions
-from zarathustra.relaying.responses import Names
 from zarathustra.sdk.competitions.host.extending import extend_deadline
+from zarathustra.signing.ecdsa import sign_digest
 from zarathustra.signing.join_codes import sign_admission
 from zarathustra.signing.keys import EcdsaSecretKey
 from zarathustra.store.unixfs import compute_cid
@@ -246,22 +249,19 @@ async def test_second_device_displaces_a_better_entry_only_with_a_pick(prepared)
         assert (await contest.reader.holdout.fetch_choice(1, worse.address)).commitments == (worse.commitment,)
 
 
-async def test_student_reuses_her_name_in_the_next_class_but_not_for_a_prize(prepared):
-    contest, *_others = [await publish(prepared, terms) for terms in (CLASS, CLASS, INVITED)]
+async def test_only_a_student_and_her_host_read_her_notes_and_nobody_chooses_a_name(prepared):
+    contest = await publish(prepared)
     async with run_relayer(contest) as running:
-        first, second = await join(running, 0), await join(running, 1, project_id=2)
-        for student in (first, second):
-            await student.account.set_name("Ada")
-        for project_id in (3, 2):  # as an outsider, and then as a classmate
-            with pytest.raises(Invalid, match="is taken"):
-                await (await join(running, 2, project_id=project_id)).account.set_name("ADA")
-        for project_id, name in ((2, "Ada"), (3, "")):
-            await running.client.put_labels(project_id, LABELS)
-            student = await submit(await join(running, 1, project_id=project_id))
-            await running.work()
-            await student.predict()
-            assert [row.name for row in (await running.client.fetch_board(project_id)).rows] == [name]
-        assert await running.client.fetch_names() == {first.address: "Ada"}
-        assert [one.account for one in (await running.client.call(Names, "GET", "names")).in_classes] == [
-            second.address
-        ]
+        client = running.client
+        await client.put_labels(1, LABELS)
+        ada = await submit(await join(running))
+        await running.work()
+        await ada.predict()
+        await ada.account.put_note(1, [ada.commitment], ZERO32, "okafor-final.csv")
+        await ada.account.set_name("Ben O'Neil")
+
+        for key, may_read in ((ENTRANTS[0], True), (ACCOUNTS[OWNER], True), (ENTRANTS[1], False), (None, False)):
+            history = await client.fetch_history(1, ada.address, key and partial(sign_digest, key))
+            assert ("okafor" in repr(history)) == may_read
+        assert b"okafor" not in await client.request("GET", "projects/1/history")
+        assert [row.name for row in (await client.fetch_board(1)).rows] == [name_student(ada.address)]

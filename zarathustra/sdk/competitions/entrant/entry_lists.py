@@ -12,7 +12,7 @@ from zarathustra.core.formatting.rows import to_plain_text
 from zarathustra.core.project import MAX_PROJECT
 from zarathustra.core.types import Address, ProjectId
 from zarathustra.formats.measures import Measure, format_number
-from zarathustra.relaying.client import OutdatedRelayer, RelayerClient
+from zarathustra.relaying.client import OutdatedRelayer, RelayerClient, Sign
 from zarathustra.relaying.history import MAX_ENTRIES, ChainEntries, EntryStatus, ListedEntry, merge_entries
 from zarathustra.relaying.precision import is_plausible
 from zarathustra.relaying.responses import Baseline
@@ -104,15 +104,16 @@ async def fetch_entered_projects(reader: Reader, account: Address) -> tuple[set[
 
 
 async def fetch_entry_list(
-    reader: Reader, project_id: ProjectId, account: Address, known: Collection[bytes] = ()
+    reader: Reader, project_id: ProjectId, account: Address, known: Collection[bytes] = (), *, sign: Sign | None = None
 ) -> EntryList:
     """List an account's entries. `known` has the commitments of local tickets, which a relayer may have missed.
 
-    Logs are searched only if no relayer lists an entry. Raises Invalid if the project is no competition.
+    A class's notes need `sign`, of the student or the host. Logs are searched only if no relayer lists an entry.
+    Raises Invalid if the project is no competition.
     """
     competition = await require_competition(reader, project_id)
     histories, errors = await ask_relayers(
-        list_relayers(reader.network), lambda one: one.fetch_history(project_id, account)
+        list_relayers(reader.network), lambda one: one.fetch_history(project_id, account, sign)
     )
     warnings = _warn_of_outages(errors)
     if not histories:

@@ -67,7 +67,7 @@ class EntryOptions:
     `is_free` has a relayer pay the gas and lend the bond. By default that is so if the account has no ETH, names a
     wallet, or has entered this competition for free before. With `is_private`, the model's scores stay off the
     leaderboards. `name` is the account's display name, and `contact` an e-mail address or a webhook for reminders.
-    `note` is a public line of text about this entry.
+    `note` is a line of text about this entry, which is public except in a class.
 
     With `pay_to`, relayers get the model now, encrypted, and send any prize to that wallet. Where encryption is not
     possible, one relayer gets the model as it is, unless `must_encrypt` is set. Later entries keep that wallet.

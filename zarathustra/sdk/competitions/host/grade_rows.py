@@ -42,6 +42,7 @@ class Grade:
         late_score: The score of a file that you passed as late. It changes no place.
         note: Why the row has no score, or what else to know before you use it.
         roster: The person's cells in the roster, by their headings.
+        student_note: The file name and note of each entry that counts.
     """
 
     name: str
@@ -58,6 +59,7 @@ class Grade:
     late_score: float | None = None
     note: str = ""
     roster: Mapping[str, str] = field(default_factory=dict, compare=False, repr=False)
+    student_note: str = ""
 
 
 def add_note(grade: Grade, text: str) -> Grade:

@@ -1,21 +1,25 @@
 """Explanations of each submission outcome for the contributor, with advice on what to do next."""
 
 from collections.abc import Mapping
+from enum import StrEnum
 from types import MappingProxyType
 from typing import Final
 
 from zarathustra.core.competition import TaskKind
+from zarathustra.core.events import SubmissionReturned
 from zarathustra.core.formatting.amounts import Token
 from zarathustra.core.outcomes import SCORED, Outcome
 from zarathustra.core.project import RewardRule
 from zarathustra.core.reasons import Reason
+from zarathustra.core.returned_offers import describe_worth
 from zarathustra.core.rewards import RewardTerms, compute_reward
 
 _OVERTAKEN: Final = "That costs the whole bond, but may cost only one fee if the champion changed after the commit."
-_AFTER_MISS: Final = (
-    "The bond comes back minus the fee unless the owner pays it. Try an entry with `zarathustra submission dry-run` "
-    "(`project.dry_run(…)` in Python) before you submit it."
+_ONE_FEE: Final = "The bond comes back minus the fee"
+_TRY_FIRST: Final = (
+    "Try an entry with `zarathustra submission dry-run` (`project.dry_run(…)` in Python) before you submit it."
 )
+MIN_REWARD: Final = "`min_reward` (--min-reward)"
 MEANINGS: Final[Mapping[Outcome, str]] = MappingProxyType(
     {
         Outcome.NONE: "The submission is not final.",
@@ -23,7 +27,7 @@ MEANINGS: Final[Mapping[Outcome, str]] = MappingProxyType(
             "The entry is the new champion. Its contributor gets the bond back and the reward, which may first be "
             "withheld for a dispute period."
         ),
-        Outcome.NOT_IMPROVED: f"The entry did not improve enough to earn a reward. {_AFTER_MISS}",
+        Outcome.NOT_IMPROVED: f"The entry did not earn a reward. {_ONE_FEE} unless the owner pays it. {_TRY_FIRST}",
         Outcome.WORSE: (
             f"The entry is clearly worse than the champion. {_OVERTAKEN} Try an entry with `zarathustra submission "
             "dry-run` (`project.dry_run(…)` in Python) before you submit it."
@@ -55,10 +59,6 @@ MEANINGS: Final[Mapping[Outcome, str]] = MappingProxyType(
     }
 )
 
-_ONE_FEE: Final = "The bond comes back minus the fee"
-_TRY_FIRST: Final = (
-    "Try an entry with `zarathustra submission dry-run` (`project.dry_run(…)` in Python) before you submit it."
-)
 # In a project that takes sealed models, no outcome costs more than one fee.
 SEALED_MEANINGS: Final[Mapping[Outcome, str]] = MappingProxyType(
     {
@@ -69,6 +69,10 @@ SEALED_MEANINGS: Final[Mapping[Outcome, str]] = MappingProxyType(
         Outcome.EXPIRED: (
             f"None of its tasks got a verdict in time. {_ONE_FEE} if no machine could finish the entry, and otherwise "
             "in full. A sealed model is still secret, so submit it again."
+        ),
+        Outcome.CANCELLED: (
+            "The entry was not scored: other wins left too little for it, the project's funds ran out or it was "
+            "suspended, or no task could open. The whole bond comes back."
         ),
         Outcome.UNREVEALED: (
             f"The entry was not offered in time. {_ONE_FEE}. Submit it again, and if `submit` is interrupted, run "
@@ -155,15 +159,16 @@ def explain_outcome(
     kind: TaskKind = TaskKind.OTHER,
     miss: str = "",
     is_sealed: bool = False,
+    is_fee_lost: bool | None = None,
 ) -> str:
     """Explain a submission's outcome and what to do next.
 
     `reason` is the reason in the evaluation report, if any. Set `is_claim` for a submission in a competition, and
-    `kind` if operators check that competition's test set. `miss` says why a model got NOT_IMPROVED, if that is known.
-    Set `is_sealed` if the project takes sealed models.
+    `kind` if operators check that competition's test set. `miss` says why a model got NOT_IMPROVED, if that is known,
+    and `is_fee_lost` whether that cost its contributor the fee. Set `is_sealed` if the project takes sealed models.
     """
     if miss:
-        return f"{miss} {_AFTER_MISS}"
+        return f"{miss} {describe_miss_cost(is_fee_lost=is_fee_lost)} {_TRY_FIRST}"
     if kind is TaskKind.CHECK:
         meaning = f"{_CHECK} {_CHECK_MEANINGS.get(outcome, _UNUSABLE)}"
     elif kind is TaskKind.CLAIM:
@@ -175,15 +180,70 @@ def explain_outcome(
     return meaning if reason is None else f"{reason.code}: {reason.long} {meaning}"
 
 
-def explain_refused_win(terms: RewardTerms, *, gain: int, price: int, token: Token) -> str:
-    """Say why a sealed model got NOT_IMPROVED, although its proven gain reaches the project's minimum."""
-    uncapped, has_price = compute_reward(terms, gain), price > 0 and terms.reward_rule is not RewardRule.FIXED
-    if has_price and uncapped < price:
-        why = f"its gain earns at most {token.format(uncapped)}, which is below its price of {token.format(price)}"
-    elif terms.reward_rule is RewardRule.CAPPED:
-        left = f"less than its price of {token.format(price)}" if has_price else "no reward"
-        why = f"the project has already paid for some of that progress, and the cap leaves {left}"
-    else:
-        why = "that champion's win was undone during the evaluation"
-    cure = ", with a lower `min_reward` (--min-reward) if you accept less" if has_price else ""
+def describe_miss_cost(*, is_fee_lost: bool | None) -> str:
+    """Say what a miss has cost. `is_fee_lost` is None if the refund is unknown."""
+    if is_fee_lost is None:
+        return f"{_ONE_FEE} unless the owner pays it."
+    return f"{_ONE_FEE}." if is_fee_lost else "The whole bond comes back."
+
+
+class RefusedWin(StrEnum):
+    """The rule by which a model missed although its gain was proven. Each value is a label for tables."""
+
+    BELOW_PRICE = "below its price"
+    ALREADY_PAID = "progress already paid"
+    CHAMPION_UNDONE = "champion was undone"
+
+
+def classify_refused_win(terms: RewardTerms, *, gain: int, price: int) -> RefusedWin:
+    """Return why a model got NOT_IMPROVED, although its proven gain reaches the project's minimum."""
+    has_price = price > 0 and terms.reward_rule is not RewardRule.FIXED
+    if has_price and compute_reward(terms, gain) < price:
+        return RefusedWin.BELOW_PRICE
+    if terms.reward_rule is RewardRule.CAPPED:
+        return RefusedWin.BELOW_PRICE if has_price else RefusedWin.ALREADY_PAID
+    return RefusedWin.CHAMPION_UNDONE
+
+
+def explain_refused_win(
+    terms: RewardTerms, *, gain: int, price: int, token: Token, unpaid: int | None = None, price_name: str = MIN_REWARD
+) -> str:
+    """Say why a sealed model got NOT_IMPROVED, although its proven gain reaches the project's minimum.
+
+    `unpaid` is the cap's limit at the verdict, if that is known. `price_name` is the reader's word for the price.
+    """
+    cure = ""
+    match classify_refused_win(terms, gain=gain, price=price):
+        case RefusedWin.BELOW_PRICE:
+            earned = _describe_low_reward(terms, gain, price, token, unpaid)
+            asked = token.format(price)
+            why = f"its reward is below your price: {earned}, and the lowest reward that you accept is {asked}"
+            cure = f", with a lower {price_name} if you accept less"
+        case RefusedWin.ALREADY_PAID:
+            why = "the project has already paid for that progress, and the cap leaves no reward"
+        case RefusedWin.CHAMPION_UNDONE:
+            why = "that champion's win was undone during the evaluation"
     return f"The model beat the champion, but {why}. It is still secret, and you can submit it again{cure}."
+
+
+def _describe_low_reward(terms: RewardTerms, gain: int, price: int, token: Token, unpaid: int | None) -> str:
+    uncapped, capped = compute_reward(terms, gain), compute_reward(terms, gain, unpaid=unpaid)
+    if uncapped < price and capped == uncapped:
+        return f"it earns at most {token.format(uncapped)}"
+    left = token.format(capped) if capped < price else "less"
+    return f"the cap leaves {left} of the {token.format(uncapped)} that its gain is worth"
+
+
+def explain_returned(returned: SubmissionReturned, token: Token, *, is_plain: bool) -> str:
+    """Say why the market has returned a model without scoring it, and what the model would earn now."""
+    left, price = token.format(returned.remainder), token.format(returned.price)
+    if is_plain:
+        why = f"only {left} of the reward is left, and this model has no price that would protect it"
+    elif returned.remainder < returned.price:
+        why = f"only {left} of the reward is left, which is below your price of {price}"
+    else:
+        why = f"this model would probably earn less than your price of {price} now"
+    outcome = (
+        f"Submission {returned.champion_index} won first, so {why}. It was returned unscored, with the whole bond."
+    )
+    return f"{outcome} {describe_worth(returned, token)}".strip()

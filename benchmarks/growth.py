@@ -33,7 +33,7 @@ from services.portal.projection.database import open_database
 from services.portal.projection.fold import TakenEvent, fold_events
 from tests.kit.aggregation.dict_fold import DictTable
 from tests.kit.aggregation.signed import OPERATORS
-from tests.kit.chain.deployment import DOMAIN
+from tests.kit.chain.deployment import DEPLOYMENT, DOMAIN
 from tests.kit.chain.fake import ChainDriver, FakeChain, FakeSender, open_task, running_clock
 from tests.kit.chain.tasks import name_task
 from tests.kit.portal.market import MarketChain, enter, publish
@@ -247,7 +247,7 @@ async def project_submissions(count: int, watch: Watch) -> None:
         with watch.measure():
             for start in range(0, len(taken), EVENTS_AT_ONCE):
                 async with database.write() as connection:
-                    await fold_events(connection, taken[start : start + EVENTS_AT_ONCE])
+                    await fold_events(connection, taken[start : start + EVENTS_AT_ONCE], DEPLOYMENT)
 
     with TemporaryDirectory() as folder:
         async with open_database(f"sqlite:///{folder}/portal.sqlite") as database:

@@ -1,5 +1,6 @@
 """The routes of all HTML pages and their static files."""
 
+from functools import partial
 from typing import Final
 
 from aiohttp import web
@@ -11,10 +12,13 @@ from services.portal.client_wheel import WHEEL_PATH
 from services.portal.downloads import Downloads
 from services.portal.pages import home, leaderboard, network, project, submission
 from services.portal.pages.formatting import describe_promise
+from services.portal.pages.pay import find_pay, state_prize_in_gains
 from services.portal.pages.render import STATIC, Renderer, build_static_url, read_static
 from services.portal.pages.server import PageServer
 from services.portal.pages.wallet import WalletPages
 from services.portal.projection.database import Database
+from services.portal.relayers import Relayers
+from services.portal.schemas import Project
 from zarathustra.chain.port import Deployment
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
@@ -44,7 +48,7 @@ class Pages:
         self._database = database
         self._deployment = deployment
         self._agreement = agreement
-        self.renderer = Renderer(downloads.explorer_url, downloads.briefs.relayers.apply_deadline_margin)
+        self.renderer = Renderer(downloads.explorer_url, partial(_adjust, downloads.briefs.relayers))
         self.renderer.share(
             restaking=restaking,
             software_url=downloads.briefs.software_url,
@@ -55,6 +59,7 @@ class Pages:
             funding=explain_funding(deployment.chain_id, is_private=downloads.settings.private_network),
             periods=downloads.briefs.periods,
             is_sealed=lambda one: one.is_sealed(deployment.get_release(one.project_id)),
+            pay_of=lambda one: find_pay(one, deployment.get_release(one.project_id)),
             promise_of=lambda one: describe_promise(one, deployment.get_release(one.project_id)),
         )
         self._server = PageServer(database, bodies, self.renderer, downloads.find_url)
@@ -92,3 +97,9 @@ async def on_static(request: web.Request) -> web.Response:
     # Another release's URL.
     headers = FOREVER if request.path == build_static_url(name) else {"Cache-Control": "no-store"}
     return web.Response(body=read_static(name), content_type=STATIC[name], charset="utf-8", headers=headers)
+
+
+def _adjust(relayers: Relayers, project: Project) -> Project:
+    """Return a project with the deadline and the prize rule that all of its pages show."""
+    project = relayers.apply_deadline_margin(project)
+    return state_prize_in_gains(project) if relayers.has_board(project.project_id) else project

@@ -30,6 +30,7 @@ from zarathustra.chain.port import Deployment
 from zarathustra.core.competition import Phase
 from zarathustra.core.competition.rulesets import get_ruleset
 from zarathustra.core.errors import Invalid, Retry
+from zarathustra.core.formatting.classes import name_student
 from zarathustra.core.types import MAX_SCORE_MICRO, Address, Micro, ProjectId
 from zarathustra.formats.entry_traits import PREDICTIONS
 from zarathustra.relaying.client import RelayerClient, is_genuine_name, is_genuine_team, verify_code
@@ -75,7 +76,6 @@ MAX_FOUND: Final = 20  # accounts in a search's results, the shortest names firs
 MAX_COUNT: Final = 2**40  # of uploads, rows and seconds
 MAX_LINKS: Final = 100  # to code, from the top of a ranking; only the winner's is shown
 NAMES_PATH: Final = "names"
-CLASS_NAMES_PATH: Final = "names/classes"
 TEAMS_PATH: Final = "teams"
 CODE_PATH: Final = "projects/{}/code"
 
@@ -152,12 +152,13 @@ class Relayers:
         return {one.public_url: None if one.is_up is False else one.account for one in self._relayers}
 
     def get_name(self, account: str, *, in_class: bool = False) -> str:
-        """Return an account's display name; empty if it has none. Only classes show a name that others have too."""
-        shared = self._get_text(CLASS_NAMES_PATH, account) if in_class else ""
-        return shared or self._get_text(NAMES_PATH, account)
+        """Return an account's display name; empty if it has none. A class shows a pseudonym instead."""
+        return name_student(parse_address(account)) if in_class else self._get_text(NAMES_PATH, account)
 
-    def get_members(self, account: str) -> tuple[str, ...]:
-        """Return the names of the people who share an account; empty if it has listed none."""
+    def get_members(self, account: str, *, in_class: bool) -> tuple[str, ...]:
+        """Return the names of the people who share an account; empty if it has listed none, and in a class."""
+        if in_class:
+            return ()
         return tuple(filter(None, self._get_text(TEAMS_PATH, account).split(MEMBER_SEPARATOR)))
 
     def is_stale(self, project_id: int) -> bool:
@@ -202,6 +203,16 @@ class Relayers:
         """Return whether a visitor without a wallet can enter a file of predictions now."""
         is_open = project.entry is PREDICTIONS and not project.obstacle and self._has_public_node
         return is_open and bool(self.find_free_entry(project)) and self.takes_encrypted(project)
+
+    def needs_only_a_browser(self, project: Project) -> bool:
+        """Return whether entrants upload a file and relayers do the rest, so that pages can omit how that works.
+
+        This stays true after the deadline, when relayers no longer offer anything.
+        """
+        has_key = project.about is not None and project.about.release_key is not None
+        is_known = any(project.project_id in one.projects for one in self._relayers)
+        has_served = project.entry is PREDICTIONS and has_key and is_known and self._has_public_node
+        return self.takes_uploads(project) or (bool(project.obstacle) and has_served)
 
     def takes_resent(self, project: Project) -> bool:
         """Return whether a visitor without a wallet can send a file again now, in case it could not be decrypted."""
@@ -258,7 +269,7 @@ class Relayers:
         by_url = {one.public_url: one for one in self._relayers}
         async with self._database.write() as connection:
             await connection.execute(delete(relayed).where(relayed.c.relayer.not_in(by_url)))
-            is_name = relayed.c.path.in_((NAMES_PATH, CLASS_NAMES_PATH, TEAMS_PATH))
+            is_name = relayed.c.path.in_((NAMES_PATH, TEAMS_PATH))
             is_text = is_name | relayed.c.path.like(CODE_PATH.format("%"))
             for row in await connection.execute(select(relayed).where(is_text)):
                 by_url[row.relayer].texts[row.path] = msgspec.msgpack.decode(row.document, type=dict[str, str])
@@ -371,12 +382,8 @@ def choose_due(competitions: Sequence[Project], known: frozenset[int], polled: M
 
 def parse_names(digests: Digests, content: bytes) -> Copies:
     """Parse the display names, and keep those that their accounts have signed. Raises Invalid."""
-    listed = decode(Names, content)
-    in_classes = listed.in_classes[: max(0, MAX_NAMES - len(listed.names))]
-    return {
-        path: {format_address(one.account): one.name for one in names if _is_genuine_name(digests, one)}
-        for path, names in ((NAMES_PATH, listed.names[:MAX_NAMES]), (CLASS_NAMES_PATH, in_classes))
-    }
+    names = decode(Names, content).names[:MAX_NAMES]
+    return {NAMES_PATH: {format_address(one.account): one.name for one in names if _is_genuine_name(digests, one)}}
 
 
 def parse_teams(digests: Digests, content: bytes) -> Copies:
@@ -421,7 +428,7 @@ def parse_ranking(digests: Digests, project_id: ProjectId, content: bytes) -> Co
     """
     rows = decode(Ranking, content).rows[:MAX_ROWS]
     scores = tuple(
-        RankingRow(0, row.account, "", row.score, row.evidence, False, None, None)
+        RankingRow(0, row.account, "", row.score, row.evidence, False, None, None, gain=_bound_gain(row.gain))
         for row in rows
         if row.score is not None and abs(row.score) <= MAX_SCORE_MICRO
     )
@@ -435,6 +442,10 @@ def parse_ranking(digests: Digests, project_id: ProjectId, content: bytes) -> Co
 
 def _is_running(project: Project) -> bool:
     return project.competition is not None and not Phase[project.competition.phase].is_over
+
+
+def _bound_gain(gain: Micro | None) -> Micro | None:
+    return gain if gain is not None and abs(gain) <= 2 * MAX_SCORE_MICRO else None
 
 
 def _limit(count: int) -> int:

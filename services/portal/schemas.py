@@ -160,6 +160,16 @@ class Token:
 
 
 @dataclass(frozen=True)
+class Return:
+    """The state in which the market returned a submission unscored, as CANCELLED, with its whole bond."""
+
+    champion_index: Annotated[int, Meta(description="The submission that had won first.")]
+    rewards_paid: Amount
+    remainder: Annotated[Amount, Meta(description="What the pool had left.")]
+    paid_limit: Annotated[Amount, Meta(description="The offer asked to be returned once `rewards_paid` exceeded this.")]
+
+
+@dataclass(frozen=True)
 class Submission:
     """A model that was submitted to a project, with its result."""
 
@@ -177,7 +187,8 @@ class Submission:
         Score | None,
         Meta(
             description="The gain that counts: its lower confidence bound, unless the prize rule says plain. With a "
-            "goal, it is the gain on the worse half of the test, and 0 or less means only that no gain is proven."
+            "goal, it is the gain on the worse half of the test, and 0 or less means only that no gain is proven. "
+            "If the project `pays_remainder`, it can include earlier progress that was still unpaid."
         ),
     ] = None
     reward: Amount | None = None
@@ -206,6 +217,7 @@ class Submission:
     ] = None
     key: Annotated[Hash | None, Meta(description="Decrypts a sealed model. It is published only after a win.")] = None
     is_undone: Annotated[bool, Meta(description="Whether its win was undone, because a key was not published.")] = False
+    returned: Annotated[Return | None, Meta(description="Set if a rival's win sent it back unscored.")] = None
 
     @property
     def is_secret(self) -> bool:
@@ -278,6 +290,9 @@ class Standing:
     name: Annotated[str, Meta(description="The display name that the account signed, or empty.")] = ""
     members: Annotated[tuple[str, ...], Meta(description="The team members that the account signed.")] = ()
     value: Value = None
+    certified_gain: Annotated[
+        Score | None, Meta(description="The gain that counts for the prize, according to `source`; null if unknown.")
+    ] = None
 
 
 @dataclass(frozen=True)
@@ -497,6 +512,10 @@ class Project:
         None
     )
     is_champion_secret: Annotated[bool, Meta(description="Whether a new champion still waits for its key.")] = False
+    pays_remainder: Annotated[
+        bool,
+        Meta(description="Whether small steps add up, and a CAPPED project buys models until `pool_left` is spent."),
+    ] = False
 
     def is_sealed(self, release: Release) -> bool:
         """Return whether the project takes sealed models, given the release of its market."""
@@ -524,7 +543,8 @@ class Project:
 
     @property
     def ledger(self) -> Ledger:
-        return Ledger(self.baseline_score or 0, int(self.capped_total or 0))
+        remainder = int(self.pool_left) if self.pays_remainder else None
+        return Ledger(self.baseline_score or 0, int(self.awarded), remainder)
 
     @property
     def best_reward(self) -> str:
@@ -644,6 +664,7 @@ class SubmissionStory:
     forecast: Annotated[Forecast | None, Meta(description="Set while a revealed submission awaits its verdict.")]
     reason: Annotated[Why | None, Meta(description="Why the operators could not score it, as the report says.")] = None
     claim: Annotated[Claim | None, Meta(description="In a competition, the claim that it verifies.")] = None
+    miss: Annotated[str, Meta(description="Why a model of a continuous project was not paid, or empty.")] = ""
 
 
 @dataclass(frozen=True)
@@ -672,6 +693,7 @@ class Entry:
     lost: Annotated[Amount, Meta(description="The lost part of the bond.")]
     reason: Why | None
     unit: Token | None
+    miss: Annotated[str, Meta(description="Why a model of a continuous project was not paid, or empty.")] = ""
 
 
 @dataclass(frozen=True)

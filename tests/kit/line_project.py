@@ -43,6 +43,11 @@ def _load_saved() -> Artefacts:
 def _create(goal: float) -> Artefacts:
     module = torch.nn.Linear(1, 1, bias=False)
     torch.nn.init.zeros_(module.weight)
+    return create_artefacts(module, goal)
+
+
+def create_artefacts(module: torch.nn.Module, goal: float = GOAL) -> Artefacts:
+    """Return the files of a project with this evaluator and another baseline."""
     with TemporaryDirectory() as folder, patch.dict(os.environ, XDG_CONFIG_HOME=folder):
         Path(folder, "evaluator.py").write_text(EVALUATOR)
         create_continuous(Path(folder, "line"), module, None, Path(folder, "evaluator.py"), metric="mae", goal=goal)

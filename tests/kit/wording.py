@@ -13,3 +13,9 @@ def find_chain_words(text: str) -> list[str]:
     """Return each phrase about money or Ethereum, which a student does not need."""
     words = "prize|bond|gas|fee|wallet|ETH|Ethereum|escrow|treasury|reveal|claim|CID|relayer|(?:block)?chain"
     return re.findall(rf"(?i).{{0,40}}(?<!/)\b(?:{words})s?\b.{{0,40}}", " ".join(text.split()))
+
+
+def find_jargon(text: str) -> list[str]:
+    """Return each phrase that an entrant with only a CSV file does not need, including shell commands."""
+    words = "bond|gas|escrow|reveal|claim|claimant|hash|hashe|CID|relayer|chain|zarathustra [a-z]+|pip install"
+    return re.findall(rf"(?i).{{0,40}}(?<![/-])\b(?:{words})s?\b.{{0,40}}", " ".join(text.split()))

@@ -19,7 +19,7 @@ from services.portal.projection.reads.conduct import read_conduct
 from services.portal.projection.reads.fees import GetRelease
 from services.portal.projection.reads.offers import ProjectFilter, list_offers, sum_paid
 from services.portal.projection.reads.queries import Part
-from services.portal.projection.reads.standings import list_standings
+from services.portal.projection.reads.standings import list_standings, paginate
 from services.portal.projection.reads.story import explain, read_story
 from services.portal.schemas import (
     AccountSummary,
@@ -141,6 +141,11 @@ async def find_submissions(connection: AsyncConnection, asked: Question) -> Page
     return await queries.list_submissions(connection, project.project_id, asked.part, contributor=chosen)
 
 
+async def find_champions(connection: AsyncConnection, asked: Question) -> Page[Submission]:
+    project = await queries.find_project(connection, asked.get_number("project"))
+    return paginate((await queries.list_champions(connection, project.project_id))[::-1], asked.part)
+
+
 async def find_claims(connection: AsyncConnection, asked: Question) -> Page[Claim]:
     project = await queries.find_project(connection, asked.get_number("project"))
     return await queries.list_claims(connection, project.project_id, asked.part)
@@ -202,6 +207,12 @@ def build_endpoints(get_release: GetRelease) -> tuple[Endpoint, ...]:
             find_table,
             content_type="text/csv",
             encode=str.encode,
+        ),
+        Endpoint(
+            "projects/{project}/champions",
+            "A project's baseline and every submission that has won, the newest first",
+            Page[Submission],
+            find_champions,
         ),
         Endpoint(
             "projects/{project}/submissions",

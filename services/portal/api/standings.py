@@ -27,7 +27,7 @@ def build_standing_endpoints(relayers: Relayers) -> list[Endpoint]:
             replace(
                 row,
                 name=relayers.get_name(row.account, in_class=project.is_class),
-                members=relayers.get_members(row.account),
+                members=relayers.get_members(row.account, in_class=project.is_class),
                 value=project.to_value(row.score),
             )
             for row in rows

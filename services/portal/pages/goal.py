@@ -10,6 +10,7 @@ from zarathustra.formats.cap_texts import describe_cap
 from zarathustra.formats.gain_texts import (
     Step,
     compute_progress,
+    describe_cumulative_pay,
     describe_deciding_batches,
     describe_pay,
     find_next_step,
@@ -42,10 +43,11 @@ def find_goal(project: Project) -> Goal | None:
     if champion is not None and not project.obstacle:
         step = find_next_step(measure, champion, rewards, project.ledger)
         invitation = write_goal_invitation(measure, champion, rewards, get_token(project), project.ledger)
+    cumulative_pay = describe_cumulative_pay(measure, rewards, project.ledger)
     return Goal(
         value=format_significant(measure.goal, trim=True, best=measure.offset),
         pay="" if rewards.reward_rule is RewardRule.FIXED else describe_pay(measure),
-        cap=describe_cap(rewards, get_token(project)),
+        cap=f"{cumulative_pay} {describe_cap(rewards, get_token(project))}".strip(),
         batches=describe_deciding_batches(terms.rounds),
         percent=percent,
         step=step,

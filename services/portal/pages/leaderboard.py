@@ -11,6 +11,7 @@ from services.portal.pages.server import PageServer
 from services.portal.projection.reads import queries
 from services.portal.projection.reads.entries import list_entries, needs_resending
 from services.portal.projection.reads.leaderboard import count_entries, list_failed_claims, read_usages
+from services.portal.projection.reads.prize_payments import read_prize_payment
 from services.portal.projection.reads.queries import Part
 from services.portal.projection.reads.standings import (
     get_offset,
@@ -33,7 +34,6 @@ def build_routes(server: PageServer) -> list[web.RouteDef]:
     pages = {"leaderboard": find_leaders, "submissions": find_submissions, "claims": find_claims}
     handlers = {name: server.show(f"{name}.html", find, has_parts=True) for name, find in pages.items()}
     handlers["leaderboard/public"] = server.show("leaderboard.html", find_public_board, has_parts=True)
-    handlers["entries/{account}"] = server.show("entries.html", find_entries, has_parts=True)
     return [web.get(f"/projects/{{project}}/{name}", handler) for name, handler in handlers.items()]
 
 
@@ -78,6 +78,7 @@ async def _load_board(
     return {
         "project": project,
         "is_final": is_final,
+        "payment": await read_prize_payment(connection, project),
         "board": board,
         "rows": paginate(rows, part),
         "scores": {baseline, *(row.score for row in rows)},  # of all pages, which get the same decimals
@@ -98,13 +99,16 @@ async def find_entries(connection: AsyncConnection, asked: Question) -> dict[str
     project = await queries.find_project(connection, asked.get_number("project"))
     account, board = Address(asked.get_bytes("account", 20)), await read_board(connection, project.project_id)
     address = format_address(account)
-    rows: Sequence[Standing | PublicStanding] = await list_standings(connection, project)
-    rows = rows or await list_public_standings(connection, project)
+    final = await list_standings(connection, project)
+    rows: Sequence[Standing | PublicStanding] = final or await list_public_standings(connection, project)
+    own = next((row for row in rows if row.account == address), None)
     return {
         "project": project,
         "address": address,
+        "payment": await read_prize_payment(connection, project),
         "is_revoked": address in await read_revoked(connection, project.project_id),
-        "place": next((row.place for row in rows if row.account == address), None),
+        "standing": own,
+        "is_final": bool(final),
         "entrants": len(rows),
         "entries": paginate(await list_entries(connection, project, account), asked.part),
         "needs_resending": await needs_resending(connection, project.project_id, account),

@@ -10,7 +10,7 @@ from typing import Final
 from services.portal.pages.description import read_description
 from services.portal.schemas import Project, Submission
 from zarathustra.core.formatting.sentences import capitalize
-from zarathustra.formats.measures import MAX_DIGITS, Measure, count_digits, format_number
+from zarathustra.formats.measures import MAX_DIGITS, ONE, Measure, count_digits, format_number
 from zarathustra.relaying.precision import estimate_step
 from zarathustra.relaying.responses import Baseline
 
@@ -66,6 +66,12 @@ class Metric:
         if score is None:
             return "–"
         return format_significant(self.to_value(score), step=self.to_value(estimate_step(score, baseline)))
+
+    def rounded_gain(self, score: int, baseline: Baseline) -> str:
+        """Format a public score's gain over the baseline, with its sign and as finely as both scores are known."""
+        gain = abs(self.factor) * (score - baseline.score) / ONE
+        step = abs(self.factor) * max(estimate_step(score, baseline), baseline.step) / ONE
+        return f"{'+' if gain > 0 else ''}{format_significant(gain, step=step)}"
 
     def align(self, scores: Iterable[int | None], baseline: Baseline | None = None) -> dict[int | None, str]:
         """Format a table's column of exact scores with the same number of decimals.

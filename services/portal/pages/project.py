@@ -22,6 +22,7 @@ from services.portal.projection.reads import queries
 from services.portal.projection.reads.clock import read_clock
 from services.portal.projection.reads.leaderboard import count_entrants, read_usages
 from services.portal.projection.reads.owners import read_owner_record
+from services.portal.projection.reads.prize_payments import read_prize_payment
 from services.portal.projection.reads.queries import Part
 from services.portal.projection.reads.standings import read_revoked
 from services.portal.projection.reads.successors import list_predecessors, list_successors
@@ -81,6 +82,7 @@ async def find_overview(denylist: DenylistFile, connection: AsyncConnection, ask
         "has_base": await queries.has_base(connection, project),
         "problem": render_markdown(await queries.read_problem(connection, project)),
         "model": model,
+        "payment": await read_prize_payment(connection, project),
         "updates": (await list_updates(connection, project, Part())).items,
         "write_up": await read_write_up(connection, project, denylist),
         "cap_warnings": await read_contributor_warnings(connection, project),

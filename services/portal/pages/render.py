@@ -16,18 +16,22 @@ from services.portal.pages.markdown import find_host
 from services.portal.pages.metric import find_metric
 from services.portal.pages.notes import render_note
 from services.portal.pages.schedule import find_next_date, list_dates
+from services.portal.projection.misses import label_submission
 from services.portal.projection.reads.offers import get_type
 from services.portal.projection.reads.story import explain_submission
 from services.portal.schemas import Project
-from services.portal.tokens import COIN, format_token_amount, shorten
+from services.portal.tokens import COIN, format_token_amount, get_token, shorten
 from zarathustra.core.competition import FREE_CLAIM_TASKS
 from zarathustra.core.formatting.classes import HOST_GRADES_RULE
+from zarathustra.core.formatting.explanations import describe_miss_cost
 from zarathustra.core.formatting.sentences import capitalize
 from zarathustra.core.formatting.turns import PYTHON_WARNING
 from zarathustra.core.sealing import compute_exposed_size
 from zarathustra.formats.measures import OWN_CODE
+from zarathustra.formats.score_scale import WRAPPER_HEADING
 from zarathustra.kinds.predictions.description import PROMISE
 from zarathustra.kinds.registry import find_guide
+from zarathustra.relaying.pay import RESCALING, describe_rounding
 from zarathustra.starter_kit.prize import OWN_ENTRY
 
 HERE: Final = Path(__file__).parent
@@ -98,7 +102,11 @@ class Renderer:
             private_flag="",
             submission_name=formatting.format_submission_name,
             type_of=get_type,
+            currency_of=lambda project: get_token(project).symbol,
+            label_of=label_submission,
+            miss_cost=describe_miss_cost,
             own_code=OWN_CODE,
+            wrapper_heading=WRAPPER_HEADING,
             evaluator_risk=PYTHON_WARNING,
             contest_of=get_contest_folder,
             entry_parts=lambda project: self._templates.get_template(f"entry_kinds/{project.entry.noun}.html").module,
@@ -106,6 +114,8 @@ class Renderer:
             guide_of=lambda project: find_guide(project.data_files.attachments if project.data_files else ()),
             metric_of=find_metric,
             goal_of=find_goal,
+            rescaling=RESCALING,
+            describe_rounding=describe_rounding,
             explorer_url=explorer_url,
             seconds_left=formatting.estimate_seconds_left,
             coin=COIN,

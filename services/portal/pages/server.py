@@ -9,6 +9,7 @@ from sqlalchemy.ext.asyncio import AsyncConnection
 
 from services.portal.api.endpoints import Question, read_request
 from services.portal.api.responses import Bodies, respond
+from services.portal.pages.pay import add_reason_for_no_winner
 from services.portal.pages.render import Renderer
 from services.portal.projection.database import Database
 from services.portal.projection.reads.clock import read_clock
@@ -52,6 +53,8 @@ class PageServer:
         async def render_page(question: Question, portal_url: str) -> bytes:
             async with self._database.read() as connection:
                 values = await find(connection, question)
+                if project := values.get("project"):  # every tab's header says how a competition ended
+                    values["project"] = await add_reason_for_no_winner(connection, project)
                 clock = await read_clock(connection)
             return self._renderer.render(template, clock=clock, portal_url=portal_url, **values)
 

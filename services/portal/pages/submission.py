@@ -16,6 +16,7 @@ from services.portal.projection.reads import queries
 from services.portal.projection.reads.accounts import read_credit
 from services.portal.projection.reads.fees import GetRelease
 from services.portal.projection.reads.leaderboard import read_usages
+from services.portal.projection.reads.prize_payments import read_prize_payment
 from services.portal.projection.reads.story import read_story
 from services.portal.win_notes import read_win_notes
 from zarathustra.runtime.denylist import DenylistFile
@@ -45,6 +46,7 @@ async def find_submission(
     return {
         "project": project,
         "story": story,
+        "payment": await read_prize_payment(connection, project) if one.reward_status == "PAID" else None,
         "verdict": describe_verdict(story, project),
         "pictures": {
             name: picture

@@ -6,12 +6,12 @@ from typing import Final
 
 from services.portal.pages.metric import Metric, find_metric
 from services.portal.pages.plot import ON_CHAIN, Mark
-from services.portal.projection.reads.story import explain_refusal, explain_submission
+from services.portal.projection.reads.story import explain_submission
 from services.portal.schemas import Claim, Project, Submission, SubmissionStory, Terms
 from services.portal.tokens import format_token_amount, get_token
 from zarathustra.core.project import RewardRule
 from zarathustra.formats.cap_texts import explain_reduction
-from zarathustra.formats.gain_texts import explain_miss
+from zarathustra.formats.gain_texts import explain_paid_gain
 from zarathustra.formats.measures import ONE
 
 # The margins at both ends hold the labels beside the limits.
@@ -49,6 +49,8 @@ def build_verdict(
     if has_limit and submission.outcome == "NOT_IMPROVED" and bound >= terms.min_gain:
         return None  # the cap or the price decided, and the diagram would show a win
     gain = submission.challenger_score - submission.champion_score
+    if metric.goal is not None and bound > max(gain, 0):
+        return None  # the bound includes earlier progress, so it is no part of this gain
     unit = max(terms.min_gain, terms.worse_tolerance, claimed or 1)
     low, high = bound, 2 * gain - bound
     if metric.goal is not None:  # there is no interval, only the proven part of the gain or of the shortfall
@@ -85,8 +87,8 @@ def describe_verdict(story: SubmissionStory, project: Project) -> str:
         return explain_submission(one)
     if one.is_undone:
         return "The entry's win was undone, because a key was not published in time."
-    if refusal := explain_refusal(one, project):
-        return refusal
+    if story.miss:
+        return story.miss
     if one.reward_status == "RETURNED":
         return "A dispute overturned the verdict that this entry had won."
     if one.outcome is None:
@@ -95,45 +97,35 @@ def describe_verdict(story: SubmissionStory, project: Project) -> str:
         return _describe_claim_verdict(one, story.claim, project)
     metric = replace(metric, champion=one.champion_score)
     has_goal_or_cap = metric.goal is not None or project.capped_total is not None
-    if has_goal_or_cap and one.index and (text := _describe_goal_outcome(one, project, metric)):
-        return text
+    if has_goal_or_cap and one.index and one.outcome == "IMPROVED":
+        return _describe_goal_win(one, project, metric)
     return _describe_outcome(one, project, metric)
 
 
-def _describe_goal_outcome(one: Submission, project: Project, metric: Metric) -> str:
-    """Describe a win or a miss in a project with a goal; empty for other outcomes."""
+def _describe_goal_win(one: Submission, project: Project, metric: Metric) -> str:
     champion, challenger = one.champion_score or 0, one.challenger_score or 0
-    if one.outcome == "NOT_IMPROVED":
-        return explain_miss(
-            metric.measure,
-            champion=champion,
-            challenger=challenger,
-            bound=one.gain_lower_bound or 0,
-            min_gain=project.terms.min_gain,
-        )
-    if one.outcome != "IMPROVED":
-        return ""
     won = format_token_amount(one.reward, project.token, project.unit) if one.reward else "the reward"
     reduction = explain_reduction(
         project.terms.rewards, gain=one.gain_lower_bound or 0, reward=int(one.reward or 0), token=get_token(project)
     )
     change = metric.measure.format_change(champion, challenger)
-    return f"The model beat the champion ({change}), and it won {won}. {reduction}".strip()
+    earlier = explain_paid_gain(
+        metric.measure, champion=champion, challenger=challenger, bound=one.gain_lower_bound or 0
+    )
+    return " ".join(filter(None, (f"The model beat the champion ({change}), and it won {won}.", earlier, reduction)))
 
 
 def _describe_outcome(one: Submission, project: Project, metric: Metric) -> str:
     cost = "the bond is lost" if one.bond_returned is None else "one fee is lost; the rest of the bond was refunded"
-    proven, needed = metric.gain(one.gain_lower_bound), metric.gain(project.terms.min_gain)
+    proven = metric.gain(one.gain_lower_bound)
     match one.outcome:
         case "IMPROVED":
             won = format_token_amount(one.reward, project.token, project.unit) if one.reward else "the reward"
             return f"The model beat the champion's {metric.name} by at least {proven}, and it won {won}."
-        case "NOT_IMPROVED" if one.index == 0:
-            return "The baseline, accepted as the first champion."
-        case "NOT_IMPROVED" if (one.gain_lower_bound or 0) > 0:
-            return f"The model beat the champion's {metric.name} by at least {proven}, but needed {needed} to win."
         case "NOT_IMPROVED":
-            return f"The test did not prove the model better than the champion. It needed a gain of {needed} to win."
+            return "The baseline, accepted as the first champion."
+        case "WORSE" if one.bond_returned == project.terms.bond:
+            return "The model was worse than a champion whose win was undone meanwhile, so the whole bond was refunded."
         case "WORSE":
             limit = metric.shortfall(project.terms.worse_tolerance)
             return f"The model's {metric.name} is worse than the champion's by more than {limit}, so {cost}."

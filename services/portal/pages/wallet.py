@@ -16,6 +16,7 @@ from services.portal.api.endpoints import Question, read_account_name, read_requ
 from services.portal.api.responses import build_policy
 from services.portal.pages.cap_warnings import list_owner_warnings, read_contributor_warnings
 from services.portal.pages.collapse import read_collapse
+from services.portal.pages.leaderboard import find_entries
 from services.portal.pages.server import Find, PageHandler, PageServer
 from services.portal.projection.actions import Action, build_withdrawal, is_relayers_job, may_close
 from services.portal.projection.database import Database
@@ -59,6 +60,7 @@ class WalletPages:
 
     def build_routes(self) -> list[web.RouteDef]:
         account = self._build_page_handler("account.html", self._load_account_page, has_parts=True)
+        entries = self._build_page_handler("entries.html", find_entries, has_parts=True)
         enter, manage = (
             self._build_page_handler("enter.html", self._load_entry_page),
             self._build_page_handler("manage.html", self._load_owner_page),
@@ -69,6 +71,7 @@ class WalletPages:
             web.get("/projects/{project}/enter", self._allow_uploads(enter, self._list_entry_urls)),
             web.get(r"/projects/{project:\d+}/enter{fragment:(#|%(25)+23).*}", on_escaped_link),
             web.get("/projects/{project}/entries", self.on_entries_lookup),
+            web.get("/projects/{project}/entries/{account}", self._allow_uploads(entries, _list_none, has_parts=True)),
             web.get("/projects/{project}/manage", self._allow_uploads(manage, self._list_project_upload_urls)),
             web.get("/host", self._build_page_handler("host.html", _load_no_values)),
         ]
@@ -136,6 +139,8 @@ class WalletPages:
                 "holdout": holdout and format_address(holdout.address),
                 "revealsInTurn": release.reveals_in_turn,
                 "sealsModels": release.seals_models,
+                "paysRemainder": release.pays_remainder,
+                "returnsOffers": release.returns_offers,
                 "hasGuarantees": release.has_guarantees,
                 "hasPayerClaims": release.has_payer_claims,
                 "triesEcdsaFirst": release.tries_ecdsa_first,
@@ -240,6 +245,10 @@ async def _list_relayed_actions(
         if own and not has_own_bond and await is_left_with_relayers(connection, project, account):
             relayed += own
     return relayed
+
+
+async def _list_none(_connection: AsyncConnection, _asked: Question) -> list[str]:
+    return []
 
 
 async def _load_no_values(_connection: AsyncConnection, _asked: Question) -> dict[str, Any]:

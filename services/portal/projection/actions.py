@@ -29,6 +29,7 @@ from zarathustra.chain.deployments.addresses import parse_address
 from zarathustra.core.competition import Phase, is_claim_running_out
 from zarathustra.core.competition.duties import Duty, Role, Step, list_duties
 from zarathustra.core.events import TaskOpened
+from zarathustra.core.offers import find_min_pool
 from zarathustra.core.project import FREE_TASKS, KEY_BLOCKS, ProjectStatus, SubmissionStatus
 from zarathustra.core.types import ZERO_ADDRESS
 
@@ -162,7 +163,8 @@ def _is_unpayable(project: Project, release: Release) -> bool:
     The evaluation budget is not checked on contracts older than 0.3.0, where the portal knows only its lower bound.
     """
     lacks_budget = release.protects_contributors and int(project.budget_left) < int(project.terms.fee)
-    lacks_pool = int(project.pool_left) < int(project.terms.max_reward)
+    min_pool = find_min_pool(project.terms.rewards, pays_remainder=project.pays_remainder)
+    lacks_pool = int(project.pool_left) < (min_pool or int(project.terms.max_reward))
     return lacks_pool or lacks_budget or project.status == ProjectStatus.SUSPENDED.name
 
 

@@ -31,7 +31,7 @@ OBSTACLES: Final[Mapping[str, str]] = {
 }
 ENDINGS: Final[Mapping[Ending, str]] = {
     Ending.NO_ENTRIES: "the competition ended without a winner, because nobody registered an entry",
-    Ending.NO_TRUE_CLAIM: "the competition ended without a winner, because no entry was shown to beat the baseline",
+    Ending.NO_TRUE_CLAIM: "the competition ended without a winner, because no entry was verified to earn the prize",
     Ending.CANCELLED: "the host cancelled the competition",
     Ending.WITHHELD: "the competition ended without a winner, because the host withheld the test set",
     Ending.UNUSABLE: "the competition ended without a winner, because the host's test set could not be scored",

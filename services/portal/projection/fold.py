@@ -42,12 +42,13 @@ from services.portal.projection.views import (
     fold_submission,
 )
 from services.portal.schemas import Project, Submission
+from zarathustra.chain.port import Deployment
 from zarathustra.core import events
 from zarathustra.core.events import ChainEvent, Retracted, chain_record_id
 from zarathustra.core.messages import AttestationSigned, Message, task_of
 from zarathustra.core.outcomes import Outcome
 from zarathustra.core.reorgs import Header
-from zarathustra.core.types import ZERO32, OperatorId
+from zarathustra.core.types import ZERO32, OperatorId, ProjectId
 from zarathustra.wire.codec import encode
 
 MAX_MESSAGES: Final = 64  # per operator and task; an operator can sign any number of votes, and pages show them all
@@ -102,7 +103,7 @@ class TakenMessage(NamedTuple):
     time_ms: int
 
 
-async def fold_events(connection: AsyncConnection, taken: Sequence[TakenEvent]) -> None:
+async def fold_events(connection: AsyncConnection, taken: Sequence[TakenEvent], deployment: Deployment) -> None:
     """Store chain events and retractions, given in bus order, and rebuild the documents that they affect."""
     batch = await _open_batch(connection, taken)
     for record, time_ms in taken:
@@ -117,7 +118,7 @@ async def fold_events(connection: AsyncConnection, taken: Sequence[TakenEvent]) 
     of_projects = [row for row in batch.rows if row["project_id"] is not None]
     places = {(row["project_id"], row["submission_index"]) for row in of_projects}
     await _refresh_submissions(connection, sorted(place for place in places if place[1] is not None))
-    await _refresh_projects(connection, _group_rows(of_projects, "project_id"))
+    await _refresh_projects(connection, _group_rows(of_projects, "project_id"), deployment)
     of_operators = [row for row in batch.rows if row["project_id"] is None and row["operator"] is not None]
     await _refresh_operators(connection, _group_rows(of_operators, "operator"))
     credited = [row for row in batch.rows if row["type"] in ACCOUNT_FACTS]
@@ -347,7 +348,9 @@ def _find_needed_report(seen: Iterable[Dated]) -> str | None:
     return reports[-1] if is_win or settled[-1].name not in SCORED else None
 
 
-async def _refresh_projects(connection: AsyncConnection, changes: Mapping[int, Sequence[Row]]) -> None:
+async def _refresh_projects(
+    connection: AsyncConnection, changes: Mapping[int, Sequence[Row]], deployment: Deployment
+) -> None:
     found = await advance(connection, PROJECTS, changes)
     created = {project_id: stage.project for project_id, stage in found.items() if stage.project is not None}
     await refresh_claims(connection, [row for rows in changes.values() for row in rows], created)
@@ -363,6 +366,7 @@ async def _refresh_projects(connection: AsyncConnection, changes: Mapping[int, S
             submission_count=counts.get(project_id, 0),
             is_awaited=project_id in awaited,
             best_claim=best_claims.get(project_id),
+            pays_remainder=deployment.get_release(ProjectId(project_id)).pays_remainder,
         )
         for project_id, stage in found.items()
     ]

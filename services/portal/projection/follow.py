@@ -114,7 +114,7 @@ class Follower:
         taken = [event for one in deliveries if (event := self._parse_or_drop(one, self._read_event)) is not None]
         tips = [tip for one in deliveries if (tip := self._parse_or_drop(one, self._read_tip)) is not None]
         async with self._database.write() as connection:
-            await fold_events(connection, taken)
+            await fold_events(connection, taken, self._deployment)
             if tips:
                 await store_tip(connection, tips[-1])
         self._remove_and_announce(deliveries)

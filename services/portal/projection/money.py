@@ -14,6 +14,7 @@ BASELINE: Final = 0
 OWNER_PAYS: Final = frozenset({Outcome.IMPROVED, Outcome.EVALUATOR_FAILED})
 OWNER_PAYS_AFTER_CHECK: Final = frozenset({Outcome.IMPROVED})  # the check has shown that the evaluator works
 WITHOUT_VERDICT: Final = frozenset({Outcome.EXPIRED, Outcome.CANCELLED})
+LOSSES: Final = frozenset({Outcome.NOT_IMPROVED, Outcome.WORSE})
 LOSES_BOND: Final = frozenset({Outcome.WORSE, Outcome.INVALID, Outcome.UNREVEALED})
 
 
@@ -64,6 +65,7 @@ def _fold_pool(before: Money, seen: Iterable[events.Fact]) -> Money:
 def _fold_budget(before: Money, terms: Terms, seen: Iterable[events.Fact]) -> Money:
     budget, check = int(before.budget), before.check
     missed: SubmissionIndex | None = None  # a near miss; the owner pays its fee, unless `BondReturned` says otherwise
+    lost: SubmissionIndex | None = None  # any other loss; the owner pays its fee if the whole bond comes back
     for fact in seen:
         match fact:
             case events.ProjectCreated():
@@ -77,10 +79,13 @@ def _fold_budget(before: Money, terms: Terms, seen: Iterable[events.Fact]) -> Mo
             case events.SubmissionSettled():
                 is_miss = fact.outcome is Outcome.NOT_IMPROVED and fact.index != BASELINE
                 missed = fact.index if is_miss and terms.owner_pays_misses else None
+                lost = fact.index if fact.outcome in LOSSES and check == BASELINE else None
                 owner_pays = OWNER_PAYS if check == BASELINE else OWNER_PAYS_AFTER_CHECK
                 budget -= int(terms.fee) if fact.outcome in owner_pays or fact.index in {BASELINE, missed} else 0
             case events.BondReturned() if fact.index == missed:
                 budget += int(terms.bond) - fact.amount  # its contributor paid the fee after all
+            case events.BondReturned() if fact.index == lost and fact.amount == int(terms.bond):
+                budget -= int(terms.fee)  # its champion was undone during the task
     return replace(before, budget=str(budget), check=check)
 
 

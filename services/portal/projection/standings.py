@@ -6,6 +6,7 @@ counts only for an entrant who has none on chain, or only a bound.
 
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
+from typing import Final
 
 from services.portal.schemas import Claim, PublicStanding, ScoreSource, Standing, Submission
 from zarathustra.chain.deployments.addresses import format_address
@@ -13,6 +14,8 @@ from zarathustra.core.competition import ClaimStatus
 from zarathustra.core.types import Address, Micro
 from zarathustra.relaying.ranking import Result, rank_results
 from zarathustra.relaying.responses import BoardRow, Evidence, RankingRow
+
+CHECKED: Final = (Evidence.VERIFIED, Evidence.CHECKED)
 
 
 @dataclass(frozen=True)
@@ -73,13 +76,17 @@ def _replace_bound(row: Standing, report: Standing) -> Standing:
 
 def _choose_reports(reports: Iterable[RankingRow]) -> dict[str, Standing]:
     """Return each account's best checked score, or else its best self-reported one. Only the chain can verify one."""
-    found = [(row.evidence in (Evidence.VERIFIED, Evidence.CHECKED), row.score, row.account) for row in reports]
-    rows = (
+    rows = [
         Standing(
-            format_address(account), score=score, source=ScoreSource.RELAYER if is_checked else ScoreSource.ENTRANT
+            format_address(row.account),
+            score=row.score,
+            source=ScoreSource.RELAYER if row.evidence in CHECKED else ScoreSource.ENTRANT,
+            certified_gain=row.gain if row.evidence in CHECKED else None,
         )
-        for is_checked, score, account in sorted(one for one in found if one[1] is not None)
-    )
+        for row in reports
+        if row.score is not None
+    ]
+    rows.sort(key=lambda row: (row.source is ScoreSource.RELAYER, row.score, row.account))
     return {row.account: row for row in rows}
 
 
@@ -97,11 +104,12 @@ def _list_claimed(chain: ChainResults) -> dict[str, Standing]:
 def _describe_claim(claim: Claim, verdict: Submission | None, baseline: int | None) -> Standing:
     row = Standing(claim.author, claim=claim, is_winner=claim.status == ClaimStatus.WON.name)
     if verdict is not None:
-        return replace(row, score=verdict.challenger_score, gain=verdict.gain_lower_bound, source=ScoreSource.OPERATORS)
+        score, gain = verdict.challenger_score, verdict.gain_lower_bound
+        return replace(row, score=score, gain=gain, certified_gain=gain, source=ScoreSource.OPERATORS)
     if claim.status == ClaimStatus.FAILED.name:
         return row
     score = None if baseline is None else baseline + claim.gain
-    return replace(row, score=score, gain=claim.gain, source=ScoreSource.CLAIM)
+    return replace(row, score=score, gain=claim.gain, certified_gain=claim.gain, source=ScoreSource.CLAIM)
 
 
 def _place(row: Standing, ranked: RankingRow, chain: ChainResults) -> Standing:

@@ -11,11 +11,11 @@ from typing import Final, NamedTuple
 
 from services.portal.projection.competitions import change_competition
 from services.portal.projection.money import Money, fold_money
-from services.portal.schemas import Claim, Operator, Project, Submission, Terms
+from services.portal.schemas import Claim, Operator, Project, Return, Submission, Terms
 from zarathustra.chain.deployments.addresses import format_address
 from zarathustra.core import events
 from zarathustra.core.competition import Phase
-from zarathustra.core.offers import Offer
+from zarathustra.core.offers import Offer, find_min_pool
 from zarathustra.core.outcomes import Outcome
 from zarathustra.core.project import Need, ProjectStatus, RewardRule, SubmissionStatus
 from zarathustra.core.rewards import compute_score_to_beat
@@ -98,6 +98,7 @@ def build_project_response(
     submission_count: int,
     is_awaited: bool,
     best_claim: Claim | None = None,
+    pays_remainder: bool = False,
 ) -> Project | None:
     """Build a project's API response from its stored state. Return None if its creation event is missing.
 
@@ -131,6 +132,7 @@ def build_project_response(
         baseline_score=None if baseline is None else baseline.challenger_score,
         capped_total=str(total) if rewards.reward_rule is RewardRule.CAPPED else None,
         submission_count=submission_count,
+        pays_remainder=pays_remainder and stage.project.gate is None,
     )
     if project.champion_score is None:
         return project
@@ -149,6 +151,7 @@ def build_offer(project: Project, block: BlockNumber | None) -> Offer:
         budget=Wei(int(project.budget_left)),
         max_reward=Wei(int(project.terms.max_reward)),
         fee=Wei(int(project.terms.fee)),
+        min_pool=find_min_pool(project.terms.rewards, pays_remainder=project.pays_remainder),
     )
 
 
@@ -277,6 +280,9 @@ def _apply_offer_event(old: Submission, fact: events.Fact) -> Submission:
             return replace(old, price=str(fact.price))
         case events.KeyPublished():
             return replace(old, key=f"0x{fact.key.hex()}")
+        case events.SubmissionReturned():
+            amounts = map(str, (fact.rewards_paid, fact.remainder, fact.paid_limit))
+            return replace(old, returned=Return(fact.champion_index, *amounts))
         case events.WinUndone():
             return replace(old, is_undone=True)
         case _:

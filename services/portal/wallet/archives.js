@@ -1,10 +1,12 @@
-// Unpacks a file that is compressed with gzip, or is alone in a ZIP archive.
+// Unpacks a file that is compressed with gzip, is alone in a ZIP archive, or is a sheet of an Excel workbook.
+import { convertWorkbook } from "./workbooks.js";
+
 const [GZIP, ZIP, ZIP_MEMBER, ZIP_END] = [0x8b1f, 0x04034b50, 0x02014b50, 0x06054b50];
 const NO_DATA = /\/$|(^|\/)\.[^/]*$/; // folders, and the hidden files that macOS adds
 const DAMAGED = "the archive is damaged, encrypted or of an unusual kind: submit the CSV file itself";
 
-// Return any other file as it is, also an Excel workbook, which the CSV reader explains.
-export async function unpack(content, maxBytes) {
+// Return any other file as it is. Of a workbook's sheets, the one with the column `needed` is read.
+export async function unpack(content, maxBytes, needed = "") {
   const view = new DataView(content.buffer, content.byteOffset, content.length);
   if (content.length < 4) return content;
   if (view.getUint16(0, true) === GZIP) return inflate(content, "gzip", maxBytes);
@@ -15,10 +17,17 @@ export async function unpack(content, maxBytes) {
   } catch {
     throw new Error(DAMAGED);
   }
-  if (members.some(({ name }) => name.endsWith(".xml"))) return content;
+  const extract = ({ data, isCompressed }) => (isCompressed ? inflate(data, "deflate-raw", maxBytes) : data);
+  if (members.some(({ name }) => name === "xl/workbook.xml")) {
+    const read = async (path) => {
+      const member = members.find(({ name }) => name === path);
+      return member ? new TextDecoder().decode(await extract(member)) : "";
+    };
+    return new TextEncoder().encode(await convertWorkbook(read, needed));
+  }
+  if (members.some(({ name }) => name.endsWith(".xml"))) return content; // another office format, which the CSV reader explains
   if (members.length !== 1) throw new Error(`the archive has ${members.length} files: put only your predictions into it`);
-  const [{ data, isCompressed }] = members;
-  return isCompressed ? inflate(data, "deflate-raw", maxBytes) : data;
+  return extract(members[0]);
 }
 
 // Read the central directory, because a member's own header may lack its size. An offset outside the file throws.

@@ -1,46 +1,52 @@
 // Parses numbers and classes in table cells, as zarathustra/datasets/tables/cells.py and
-// zarathustra/kinds/predictions/classes.py do. Units and times of day are left to the command line.
-import { cleanText, foldCase, indexUnique, quote, TRY_COMMAND_LINE } from "./texts.js";
+// zarathustra/kinds/predictions/classes.py do. Times of day are left to the command line.
+import { areCompatible, listDecimalMarks, parseNumber } from "./numbers.js";
+import { cleanText, foldCase, indexUnique, quote } from "./texts.js";
 
 const MISSING = new Set([
   ...["", "-", "--", "–", "—", "?", ".", "..", "na", "n/a", "n.a.", "<na>", "nan", "nat", "null", "none", "missing"],
   ...["#n/a", "#na", "#div/0!", "#value!", "#ref!", "#num!", "#name?", "#null!", "\\n", "unknown"],
 ]);
 const BOOLEANS = new Map([["true", 1], ["false", 0]]);
-const NUMBERS = {
-  ".": /^[-+]?(((\d+|[1-9]\d{0,2}(,\d{3})+)(\.\d*)?|\.\d+)(e[-+]?\d+)?|inf|infinity)$/i,
-  ",": /^[-+]?(((\d+|[1-9]\d{0,2}(\.\d{3})+)(,\d*)?|,\d+)(e[-+]?\d+)?|inf|infinity)$/i,
-};
-const NOTATION = /^([-+−–\d.,e%$€£¥₹₩₽￥():'’ ]|[ACR]\$|US[D$]|EUR|GBP|CHF|JPY|CNY|INR|CAD|AUD|[AP]M)+$/i;
+const CLOCK = /^\d+:[0-5]\d(:[0-5]\d)?([.,]\d+)?( ?[AP]M)?$/i;
 
 export function isNumber(text) {
-  return NUMBERS["."].test(text) || NUMBERS[","].test(text);
+  return listDecimalMarks(text).length > 0;
 }
 
-// Return columns of a table as numbers, with NaN for a missing or infinite value.
-export function parseNumbers({ columns, lines, decimal }, names) {
+// Return columns of a table as numbers, with NaN for a missing or infinite value. "12%" is 12, or 0.12 if they `areShares`.
+export function parseNumbers({ columns, lines, decimal }, names, areShares) {
   const chosen = names.map((name) => columns.get(name));
   // The commas between a file's cells say nothing about those inside quotes: "47,135" may be a decimal too.
   const hasCommas = chosen.some((cells) => cells.some((text) => text.includes(",")));
   const mark = findDecimalMark(chosen, lines, hasCommas ? undefined : decimal);
-  const refuse = (name, text, line) => {
-    requirePlain(text, line);
-    const problem = `line ${line}: ${quote(text, 40)} is not a number, but the column ${quote(name)} holds numbers`;
-    throw new Error(`${problem}: correct or empty the cell, or leave the column out`);
-  };
-  return names.map((name) => columns.get(name).map((text, row) => parseNumber(text, mark) ?? refuse(name, text, lines[row])));
+  return names.map((name) => {
+    const { values, units } = parseColumn(name, columns.get(name), lines, mark);
+    return areShares && units.has("%") ? values.map((value) => value / 100) : values;
+  });
 }
 
-// Throw if a cell may be a number in a notation that only the command line reads.
-export function requirePlain(text, line) {
-  if (!/\d/.test(text) || isNumber(text) || !NOTATION.test(text)) return;
-  throw new Error(`line ${line}: this page cannot read ${quote(text, 40)}: write values as in the sample, ${TRY_COMMAND_LINE}`);
+function parseColumn(name, cells, lines, mark) {
+  const units = new Map(); // with an example of each
+  const values = cells.map((text, row) => {
+    const { value, unit } = parseCell(text, mark) ?? refuseCell(name, text, lines[row]);
+    if (value && !units.has(unit)) units.set(unit, `line ${lines[row]}: ${quote(text)}`); // zero is the same in every unit
+    return value;
+  });
+  if (areCompatible([...units.keys()])) return { values, units };
+  throw new Error(`the column ${quote(name)} mixes units, ${[...units.values()].slice(0, 3).join(" and ")}: convert them to one`);
 }
 
-function parseNumber(text, mark) {
-  if (!NUMBERS[mark].test(text)) return MISSING.has(text.toLowerCase()) ? NaN : BOOLEANS.get(text.toLowerCase());
-  const value = Number(mark === "." ? text.replaceAll(",", "") : text.replaceAll(".", "").replace(",", "."));
-  return Number.isFinite(value) ? value : NaN;
+function refuseCell(name, text, line) {
+  if (CLOCK.test(text)) throw new Error(`line ${line}: this page cannot read the time ${quote(text, 40)}: write it as a number of seconds`);
+  const problem = `line ${line}: ${quote(text, 40)} is not a number, but the column ${quote(name)} holds numbers`;
+  throw new Error(`${problem}: correct or empty the cell, or leave the column out`);
+}
+
+function parseCell(text, mark) {
+  const word = text.toLowerCase();
+  if (MISSING.has(word)) return { value: NaN, unit: "" };
+  return BOOLEANS.has(word) ? { value: BOOLEANS.get(word), unit: "" } : parseNumber(text, mark);
 }
 
 // A cell such as "1,234" is ambiguous, so the mark comes from any cell that is not, or else from `fallback`.
@@ -48,10 +54,9 @@ function findDecimalMark(columns, lines, fallback) {
   const found = new Map();
   let ambiguous;
   const inspect = (text, row) => {
-    const [hasPoint, hasComma] = [NUMBERS["."].test(text), NUMBERS[","].test(text)];
-    const mark = hasPoint ? "." : ",";
-    if (hasPoint !== hasComma && !found.has(mark)) found.set(mark, `line ${lines[row]}: ${quote(text)}`);
-    if (hasPoint && hasComma && /[.,]/.test(text)) ambiguous ??= `line ${lines[row]}: ${quote(text)}`;
+    const marks = /[.,]/.test(text) ? listDecimalMarks(text) : [];
+    if (marks.length === 1 && !found.has(marks[0])) found.set(marks[0], `line ${lines[row]}: ${quote(text)}`);
+    if (marks.length > 1) ambiguous ??= `line ${lines[row]}: ${quote(text)}`;
   };
   for (const column of columns) column.forEach(inspect);
   if (found.size > 1) throw new Error(`numbers are written in two ways, ${[...found.values()].join(" and ")}: use one decimal mark`);
@@ -76,7 +81,5 @@ export function couldBeClass(classes, text) {
 }
 
 function parseValue(text) {
-  const plain = text.replace(/^[$€£¥] ?| ?[%€]$/, "");
-  const value = parseNumber(plain, ".") ?? parseNumber(plain, ",");
-  return MISSING.has(plain.toLowerCase()) ? undefined : value;
+  return MISSING.has(text.toLowerCase()) ? undefined : (parseCell(text, ".") ?? parseCell(text, ","))?.value;
 }

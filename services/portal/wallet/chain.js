@@ -36,8 +36,9 @@ import {
   writeContract,
 } from "viem/actions";
 
-import { abi as holdoutAbi } from "../../../zarathustra/chain/abi/Holdout.json";
-import { abi as marketAbi } from "../../../zarathustra/chain/abi/ModelSubmission.json";
+// Later contracts append fields to the views' structs. These ABIs decode their results too, but not the other way round.
+import { abi as holdoutAbi } from "../../../zarathustra/chain/abi/0.12.0/Holdout.json";
+import { abi as marketAbi } from "../../../zarathustra/chain/abi/0.12.0/ModelSubmission.json";
 import { bytecode as gasProbe } from "../../../zarathustra/chain/abi/probes/GasProbe.json";
 import { GAS_FLOORS, GAS_MARGIN_PERCENT, MAX_COUNTED_PENDING, PENDING_GAS, PROBE_GAS } from "./gas.js";
 
@@ -52,11 +53,19 @@ const SYMBOL = /^[A-Za-z][A-Za-z0-9.]{0,11}$/;
 const RESERVED_SYMBOL = /^(eth|ether|gwei|wei|units)\.*$/i;
 const MAX_DECIMALS = 36;
 
+export const CAPPED = 2; // a value of the enum RewardRule
 const limitsAbi = parseAbi(["function limits() view returns (uint32 maxPending)"]); // later fields differ by release
 const approvalAbi = parseAbi(["function approve(address spender, uint256 amount)"]); // some tokens return nothing
 const oldSymbolAbi = parseAbi(["function symbol() view returns (bytes32)"]); // tokens older than the standard
 const pauseErrors = parseAbi(["error PausedUntil(uint64 until)", "error EnforcedPause()"]); // of the network, of a token
 const marketErrors = [...marketAbi.filter(({ type }) => type === "error"), ...pauseErrors];
+const limitedOfferAbi = parseAbi([
+  "function offer(uint256 id, uint32 index, string cid, bytes32 salt, (uint96 price, uint96 paidLimit, bytes32 keyHash) terms)",
+  "error OfferOutdated(uint96 rewardsPaid, uint96 largestReward)",
+]);
+const projectView = marketAbi.find(({ name }) => name === "getProject");
+const reservingFields = [...projectView.outputs[0].components, { name: "reserved", type: "uint96" }];
+const reservingAbi = [{ ...projectView, outputs: [{ type: "tuple", components: reservingFields }] }];
 const centerAbi = parseAbi(["function expireTask(bytes32 taskId)"]);
 const governanceAbi = parseAbi([
   "function creditOf(address account) view returns (uint256)",
@@ -156,16 +165,24 @@ class Wallet {
   // Return a market's contract, with its `holdout` contract and the rules of its release.
   getMarket(number) {
     const { address, holdout, ...rules } = this.markets[number];
-    const contract = this.#bind(address, [...marketAbi, ...pauseErrors]);
+    const contract = this.#bind(address, [...marketAbi, ...limitedOfferAbi, ...pauseErrors]);
     return { ...contract, ...rules, holdout: holdout && this.#bind(holdout, [...holdoutAbi, ...marketErrors]) };
   }
 
-  // Return a project's state on chain, with its `id`, `market`, `currency`, and whether it `isSealed`.
+  // Return a project's state on chain, with its `id`, `market`, `currency`, `largestReward`, and whether it `isSealed`.
   async fetchProject(id) {
     const market = this.getMarket(Math.floor(Number(id) / PROJECTS_PER_MARKET));
     const project = await market.read("getProject", BigInt(id));
     const isSealed = market.sealsModels && (await market.read("gateOf", BigInt(id))) === zeroAddress;
-    return { ...project, id: BigInt(id), market, isSealed, currency: await this.fetchCurrency(project.token) };
+    const largestReward = await this.#fetchLargestReward(market, BigInt(id), project);
+    return { ...project, id: BigInt(id), market, isSealed, largestReward, currency: await this.fetchCurrency(project.token) };
+  }
+
+  // Return the most that a win can earn. While a task runs, the free pool lacks what that task has reserved.
+  async #fetchLargestReward(market, id, { rewardRule, maxReward }) {
+    if (!market.paysRemainder || rewardRule !== CAPPED) return maxReward;
+    const { poolFree, reserved } = await this.#bind(market.address, reservingAbi).read("getProject", id);
+    return poolFree + reserved < maxReward ? poolFree + reserved : maxReward;
   }
 
   // A token's contract is untrusted. If its symbol could mislead, amounts are in its smallest unit.

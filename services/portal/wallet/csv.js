@@ -18,7 +18,7 @@ const MAX_NAMES_SHOWN = 20;
 export function readTable(content, request) {
   const { needed, ids } = request;
   const beginning = decodeLeniently(content.subarray(0, 1_000));
-  if (OTHER_FORMAT.test(beginning)) throw new Error(`this is not a CSV file: save it as CSV, ${TRY_COMMAND_LINE}`);
+  if (OTHER_FORMAT.test(beginning)) throw new Error(`this is neither a CSV nor an .xlsx file: save it as CSV, ${TRY_COMMAND_LINE}`);
   const decoded = decodeUnicode(content, EXCEL_ADVICE).replace(/\r\n?/g, "\n");
   const text = decoded.replace(DECLARED_DELIMITER, "");
   const delimiter = DECLARED_DELIMITER.exec(decoded)?.[1] ?? chooseDelimiter(text, request);

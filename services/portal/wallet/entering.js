@@ -1,6 +1,7 @@
 // Entering a model into a project, and registering one for a competition. Both ask the chain what is already done,
 // so it is safe to repeat them.
 import { explain } from "./chain.js";
+import { findSameChampion } from "./champions.js";
 import { ASSUMED_BYTES_PER_SECOND } from "./gateways.js";
 import { connectRelayers, Leaver } from "./leaving.js";
 import { computeCid, countTensorBytes, validateModelFile, validateParameters, validateStateDict } from "./parameters.js";
@@ -8,13 +9,17 @@ import { choosePayee, preparePayee } from "./payee.js";
 import { prepareValue, send } from "./payments.js";
 import { isRegistered, leaveUnencrypted, registerForFree } from "./relayer.js";
 import { sealModel } from "./sealed_file.js";
-import { createSealedEntry, fetchRecipients, isSealedTicket } from "./sealing.js";
-import { EVALUATING, FINAL, fetchSubmission, finishSubmission } from "./submissions.js";
-import { createEntry, downloadEntry, findEntry, forgetEntry } from "./tickets.js";
+import { createSealedEntry, describeOffer, fetchRecipients, isSealedTicket } from "./sealing.js";
+import { convertStateDict } from "./state_dicts.js";
+import { COMMITTED, EVALUATING, FINAL, fetchSubmission, finishSubmission, isPoolShort, INVALID, WORSE } from "./submissions.js";
+import { createEntry, downloadEntry, findEntry, forgetEntry, storeEntry } from "./tickets.js";
 import { fetchJson } from "./requests.js";
 import { ProjectUploads, readBytes } from "./uploads.js";
 
 const CID_PREFIX_LENGTH = 10; // about 13 bits of the hash: the portal must not learn the CID of a private model
+const MAX_CHAMPIONS = 25; // each takes a request, and a visitor's rate is limited
+const MAX_STATE_DICT_BYTES = 2 ** 30; // with its frozen layers, which the submitted file lacks
+const FAILURES = { [WORSE]: "found this model clearly worse than the champion", [INVALID]: "could not score this model" };
 const CONVERTED = "entry.safetensors";
 const DOWNLOADS = "Your browser will download two files: the ticket and a copy of the entry. You need both to claim a prize yourself.";
 const UPGRADE_WARNING = "Do not upgrade this account to a smart account before the competition ends: on this market, that could void your entry.";
@@ -34,22 +39,26 @@ const PAYERS = [["Register for free", true], ["Pay the network fee myself", fals
 export async function enter(session, options) {
   const { wallet, dialog } = session;
   const project = await wallet.fetchProject(options.project);
-  const { content, cid } = await readModel(dialog, options);
+  const { content, cid, isConverted } = await readModel(dialog, options);
   let entry = findEntry(wallet, project, cid);
   dialog.say("Waiting for your earlier transactions…");
   await wallet.fetchSettledNonce();
   let index = entry && (await wallet.findSubmission(entry.ticket, entry.commitment));
-  if (index !== undefined && (await fetchSubmission(project, index)).status === FINAL) {
+  const { status, outcome } = index === undefined ? {} : await fetchSubmission(project, index);
+  if (status === FINAL) {
+    requireNoFailure(project, index, outcome);
     forgetEntry(entry);
     entry = index = undefined;
   }
-  if (index === undefined) {
+  if (index !== undefined) entry = reprice(project, entry, status, options);
+  else {
     await requireNewModel(project, cid);
+    await requireNoChampion(project, content);
     await requireReward(project);
     await requireUpload(session, options, content);
     await confirmExposure(dialog, project, content, options);
     entry = project.isSealed ? await seal(wallet, project, { content, cid }, entry, options) : (entry ?? (await createEntry(wallet, project, cid)));
-    index = await commit(session, project, entry, options);
+    index = await commit(session, project, entry, { ...options, converted: isConverted ? content : undefined });
   }
   const isPlainOfSealed = isSealedTicket(entry.ticket) && cid === entry.ticket.model_cid;
   const file = entry.content ?? (isPlainOfSealed ? sealModel(content, entry.ticket) : content);
@@ -68,30 +77,52 @@ async function confirmExposure(dialog, project, content, { exposedSize }) {
 // Return the entry of a sealed model, with its file. One that was `drawn` earlier but not paid for is used again if it
 // still fits, because another tab or the command line may be about to pay for it.
 async function seal(wallet, project, model, drawn, options) {
-  const price = project.currency.parse(options.price ?? "");
-  if (price > project.maxReward) {
-    throw new Error(`Your price is above the highest reward, ${project.currency.format(project.maxReward)}. Nothing was paid.`);
-  }
-  if (await isChampion(project, model.content)) throw new Error("This model is already the champion. Nothing was paid.");
+  const price = parsePrice(project, options);
   const recipients = await fetchRecipients(project);
-  const { operator_set: set, recipients: keys, price: earlierPrice } = drawn?.ticket ?? {};
+  const { operator_set: set, recipients: keys, price: earlierPrice, paid_limit: earlierLimit } = drawn?.ticket ?? {};
   const isCurrent = set === recipients.operator_set && String(keys) === String(recipients.recipients);
-  if (isCurrent && earlierPrice === String(price)) return { ...drawn, content: sealModel(model.content, drawn.ticket) };
+  const isSameOffer = earlierPrice === String(price) && earlierLimit === describeOffer(project, price).paid_limit;
+  if (isCurrent && isSameOffer) return { ...drawn, content: sealModel(model.content, drawn.ticket) };
   if (drawn) forgetEntry(drawn);
   return createSealedEntry(wallet, project, model, { recipients, price });
 }
 
-// The CID of a sealed champion says nothing about its model, so compare the bytes, and stop at the first difference.
-async function isChampion(project, content) {
-  if (!project.championIndex) return false;
-  const response = await fetch(`/projects/${project.id}/files/champion.safetensors`);
-  const reader = response.body.getReader();
-  let [position, isEqual] = [0, response.ok];
-  for (let piece; isEqual && (piece = (await reader.read()).value); position += piece.length) {
-    isEqual = piece.every((byte, at) => byte === content[position + at]);
+// Return the stated price. Refuse one that no model can earn, because that would only cost the fee.
+function parsePrice({ currency, maxReward, largestReward }, { price = "", bestReward = maxReward }) {
+  const stated = currency.parse(price);
+  const most = BigInt(bestReward) < largestReward ? BigInt(bestReward) : largestReward; // the page may be out of date
+  if (stated <= most) return stated;
+  throw new Error(`Even a perfect model earns at most ${currency.format(most)} now, which is below your price. Lower the price.`);
+}
+
+// Return a committed entry with the price that the form has now. The commitment does not cover the price.
+function reprice(project, entry, status, options) {
+  if (!isSealedTicket(entry.ticket) || !options.price?.trim()) return entry; // an empty field must not give the model away
+  const price = String(parsePrice(project, options));
+  if (price === entry.ticket.price) return entry;
+  if (status !== COMMITTED) {
+    throw new Error(`This model is offered already, so it keeps its price of ${project.currency.format(BigInt(entry.ticket.price))}.`);
   }
-  await reader.cancel();
-  return isEqual && position === content.length;
+  const changed = storeEntry({ ...entry, ticket: { ...entry.ticket, ...describeOffer(project, BigInt(price)) } });
+  downloadEntry(changed);
+  return changed;
+}
+
+// The page may be out of date, so the champions come from the portal's API.
+async function requireNoChampion(project, content) {
+  if (!project.championIndex) return;
+  const { items } = await fetchJson(`/v1/projects/${project.id}/champions?limit=${MAX_CHAMPIONS}`);
+  const wins = items.filter(({ index, price, key }) => index && (price === null || key));
+  const index = await findSameChampion(project.id, wins.map(({ index }) => index), content);
+  if (index === project.championIndex) throw new Error("This model is already the champion. Nothing was paid.");
+  if (index) throw new Error(`This model was the champion as submission ${index}, and has been beaten since. Nothing was paid.`);
+}
+
+// The ticket of a model that has failed is kept, so that this browser remembers the verdict.
+function requireNoFailure(project, index, outcome) {
+  if (!Object.hasOwn(FAILURES, outcome)) return;
+  const why = `Operators ${FAILURES[outcome]} as submission ${index}, so it would lose again. Nothing was paid. Try a model for free with:`;
+  throw Object.assign(new Error(why), { command: `zarathustra submission dry-run ${project.id} model.safetensors` });
 }
 
 export async function register(session, options) {
@@ -156,7 +187,7 @@ async function readModel(dialog, { project, model }) {
     throw Object.assign(new Error(why), { command: `zarathustra submission submit ${project} adapter` });
   }
   try {
-    return await readValidModel(model, expected);
+    return await readValidModel(project, model, expected);
   } catch (error) {
     const [source, target] = [quoteFileName(model.name), model.name === CONVERTED ? `new-${CONVERTED}` : CONVERTED];
     const advice = `Nothing was paid. Run this command, which converts the file or says why it cannot, and then choose ${target}:`;
@@ -170,15 +201,33 @@ function quoteFileName(name) {
   return /^[\p{L}\p{N}][\p{L}\p{N} ()_.-]*$/u.test(name) ? `"${name}"` : "YOUR_MODEL";
 }
 
-async function readValidModel(model, expected) {
-  if (model.size > expected.max_bytes) {
-    throw new Error(`The file is too large: the limit is ${expected.max_bytes.toLocaleString("en")} bytes.`);
-  }
-  const content = await readBytes(model);
+async function readValidModel(project, model, expected) {
+  const requireSize = (size, limit) => {
+    if (size > limit) throw new Error(`The file is too large: the limit is ${limit.toLocaleString("en")} bytes.`);
+  };
+  requireSize(model.size, expected.is_state_dict ? MAX_STATE_DICT_BYTES : expected.max_bytes);
+  const chosen = await readBytes(model);
+  const content = expected.is_state_dict ? await toWeightsFile(project, chosen, expected) : chosen;
+  requireSize(content.length, expected.max_bytes);
   if (expected.ops.length) validateModelFile(content, expected.ops);
   else if (expected.is_state_dict) validateStateDict(content, expected.tensors);
   else validateParameters(content, expected.tensors);
-  return { content, cid: computeCid(content) };
+  return { content, cid: computeCid(content), isConverted: content !== chosen };
+}
+
+// A file that has only the weights stays as it is, so that it has the same CID as on the command line.
+async function toWeightsFile(project, file, expected) {
+  try {
+    validateStateDict(file, expected.tensors);
+    return file;
+  } catch {
+    const fetchBase = async () => {
+      const response = await fetch(`/projects/${project}/files/base.safetensors`);
+      if (!response.ok) throw new Error("The project's frozen layers and buffers cannot be downloaded now.");
+      return readBytes(response);
+    };
+    return convertStateDict(file, await fetchJson(`/projects/${project}/files/architecture.json`), fetchBase);
+  }
 }
 
 async function requireNewModel(project, cid) {
@@ -193,7 +242,7 @@ async function requireReward(project) {
   const isRunning =
     project.head < project.submissionCount && (await fetchSubmission(project, project.head)).status === EVALUATING;
   if (isRunning) return;
-  if (project.poolFree < project.maxReward) throw new Error("Nothing can be won: the pool cannot pay another reward.");
+  if (isPoolShort(project)) throw new Error("Nothing can be won: the pool cannot pay another reward.");
   if (project.budgetFree < project.fee) throw new Error("Nothing can be won: the budget cannot pay another evaluation.");
 }
 
@@ -204,8 +253,8 @@ async function requireUpload(session, { project, uploadUrl, revealSeconds }, con
   await new ProjectUploads(session, project, uploadUrl).probe(content.length);
 }
 
-// Pay the bond, and return the submission's index.
-async function commit(session, project, entry, { risk }) {
+// Pay the bond, and return the submission's index. A `converted` model is downloaded too, because a reveal needs it.
+async function commit(session, project, entry, { risk, converted }) {
   const { wallet } = session;
   const find = () => wallet.findSubmission(entry.ticket, entry.commitment);
   const value = await prepareValue(session, project, project.bond);
@@ -214,7 +263,7 @@ async function commit(session, project, entry, { risk }) {
   const prepare = async () => {
     const nonce = await wallet.fetchSettledNonce();
     if ((await find()) !== undefined) throw new Error("The bond is already paid. Continue on your account page.");
-    downloadEntry(entry, entry.content);
+    downloadEntry(entry, entry.content ?? converted);
     return { nonce };
   };
   await send(session, "Pay the bond", { ...project.market.call("commit", project.id, entry.commitment), value }, {

@@ -7,12 +7,15 @@ import { create, runInDialog } from "./dialog.js";
 import { enter, register } from "./entering.js";
 import { openJoinLink } from "./join_links.js";
 import * as owner from "./owner.js";
+import { askForPayee } from "./payee.js";
 import { fetchStakeCredit, withdraw } from "./payments.js";
-import { setName, withdrawForFree } from "./relayer.js";
+import { showPrivateNotes } from "./private_notes.js";
+import { Relayer, setName, withdrawForFree } from "./relayer.js";
 import * as submissions from "./submissions.js";
 import { UploadForm } from "./upload_form.js";
 
 export { computeCid, validateModelFile, validateParameters, validateStateDict } from "./parameters.js"; // for tests
+export { convertStateDict } from "./state_dicts.js"; // for tests
 
 const ACTIONS = {
   connect: async () => undefined,
@@ -22,6 +25,7 @@ const ACTIONS = {
   withdraw,
   withdraw_for_free: withdrawForFree,
   set_name: setName,
+  set_payee: askForPayee,
   reveal: submissions.finishSubmission,
   offer: submissions.finishSubmission,
   publish_key: submissions.publishKey,
@@ -41,7 +45,7 @@ const ACTIONS = {
   withdraw_escrow: owner.withdrawEscrow,
 };
 const ACCOUNT_ACTIONS = { backup: () => downloadBackup(findAccount()), restore: restoreAccount, sign_out: signOut };
-const SIGNED_ACTIONS = ["set_name", "withdraw_for_free"]; // they send no transaction, so they need no wallet
+const SIGNED_ACTIONS = ["set_name", "set_payee", "withdraw_for_free"]; // they send no transaction, so they need no wallet
 
 const find = (id) => document.getElementById(id);
 const page = find("wallet-dialog").dataset;
@@ -116,6 +120,14 @@ function showBrowserAccount() {
   showSignedOutAccounts(joinCode ? [] : listSignedOutAccounts());
   uploadForm?.showAccount(address, name);
   if (find("winnings")) showWinnings(states.present && address);
+}
+
+function showOwnNotes() {
+  const connectRelayers = () => {
+    const session = { wallet: connectWithKey(findAccount().key, network), dialog: { say() {}, throwIfClosed() {} } };
+    return network.relayerUrls.map((url) => Relayer.connect(session, url));
+  };
+  return showPrivateNotes(() => findAccount()?.address, connectRelayers);
 }
 
 // Copy an account's balances from its own page.
@@ -194,3 +206,7 @@ if (find("joined")) {
   followJoinLink();
 }
 if (find("browser-account")) followSession(showBrowserAccount);
+if (hasStorage()) {
+  followSession(showOwnNotes);
+  addEventListener("content", showOwnNotes);
+}

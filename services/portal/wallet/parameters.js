@@ -2,9 +2,9 @@
 // Also computes CIDs as Kubo and the upload service do (zarathustra/store/unixfs.py).
 import { concat, sha256, toHex } from "viem";
 
+import { DTYPES, split } from "./safetensors.js";
+
 const ITEM_BYTES = { F32: 4, F16: 2, BF16: 2 };
-const LENGTH_BYTES = 8; // the size of the field that holds the header's length
-const MAX_HEADER_BYTES = 1 << 20;
 const MAX_MAGNITUDE = 1000;
 const MAX_FLOAT32 = 3.4028234663852886e38;
 const chunkDigests = new WeakMap(); // hashing a large model takes seconds
@@ -54,21 +54,6 @@ export function countTensorBytes(file) {
   return split(file).data.length;
 }
 
-function split(file) {
-  const start = new DataView(file.buffer, file.byteOffset, Math.min(file.length, LENGTH_BYTES));
-  const length = file.length < LENGTH_BYTES ? Infinity : Number(start.getBigUint64(0, true));
-  if (length > MAX_HEADER_BYTES || LENGTH_BYTES + length > file.length || file[LENGTH_BYTES] !== "{".charCodeAt()) {
-    throw new Error("This is not a safetensors file.");
-  }
-  const end = LENGTH_BYTES + length;
-  try {
-    const text = new TextDecoder("utf-8", { fatal: true }).decode(file.subarray(LENGTH_BYTES, end));
-    return { header: Object.assign(Object.create(null), JSON.parse(text)), data: file.subarray(end) };
-  } catch {
-    throw new Error("The file's header is not JSON.");
-  }
-}
-
 function readRange(name, entry, shape) {
   const { dtype, shape: found, data_offsets: offsets, ...rest } = isObject(entry) ? entry : {};
   if (!Object.hasOwn(ITEM_BYTES, dtype)) throw new Error(`${name} is not F32, F16 or BF16.`);
@@ -95,29 +80,11 @@ function validateValues(data, { name, dtype, start, end }, highest) {
   const bytes = new DataView(data.buffer, data.byteOffset + start, end - start);
   const lowest = name.split(".").at(-1) === "running_var" ? 0 : -highest;
   for (let offset = 0; offset < bytes.byteLength; offset += ITEM_BYTES[dtype]) {
-    const value = READERS[dtype](bytes, offset);
+    const value = DTYPES[dtype].read(bytes, offset);
     if (!(value >= lowest && value <= highest)) {
       throw new Error(`${name} contains ${value}, but values must be between ${lowest} and ${highest}.`);
     }
   }
-}
-
-const single = new DataView(new ArrayBuffer(4));
-const READERS = {
-  F32: (bytes, offset) => bytes.getFloat32(offset, true),
-  F16: (bytes, offset) => toFloat(bytes.getUint16(offset, true)),
-  BF16: (bytes, offset) => {
-    single.setUint16(0, bytes.getUint16(offset, true)); // the upper half of a float32
-    return single.getFloat32(0);
-  },
-};
-
-function toFloat(half) {
-  const sign = half >> 15 ? -1 : 1;
-  const exponent = (half >> 10) & 31;
-  const fraction = half & 1023;
-  if (exponent === 31) return fraction ? NaN : sign * Infinity;
-  return sign * (exponent ? 2 ** (exponent - 15) * (1 + fraction / 1024) : 2 ** -14 * (fraction / 1024));
 }
 
 // Return a file's CID: version 1, with chunks of 256 KiB in a balanced tree.

@@ -2,8 +2,10 @@
 // zarathustra/sdk/competitions/entrant/payee.py do.
 import { encodeFunctionData, erc20Abi, getAddress, isAddress, zeroAddress, zeroHash } from "viem";
 
-import { haveAllResponded } from "./candidates.js";
+import { haveAllResponded, listHeld } from "./candidates.js";
 import { explain, shorten } from "./chain.js";
+import { connectRelayers } from "./leaving.js";
+import { parseRecipient } from "./payments.js";
 import { fetchJson } from "./requests.js";
 import { openStorage } from "./tickets.js";
 
@@ -90,6 +92,36 @@ export async function preparePayee(wallet, relayers, project, payee, added) {
     }
     storage.setItem(key, payee);
   };
+}
+
+// Name the wallet for all of an account's entries, without a new one. Return a sentence on the result.
+export async function changePayee(session, projectId, payee) {
+  const project = await session.wallet.fetchProject(projectId);
+  const relayers = await connectRelayers(session, project);
+  const holders = relayers.filter((one) => listHeld(one).length || one.status?.payee);
+  if (!holders.length && haveAllResponded(relayers)) throw new Error("Submit an entry first. The wallet is saved with it.");
+  await preparePayee(session.wallet, relayers, project, payee);
+  const results = await Promise.allSettled(holders.map((relayer) => relayer.sendPrizeTo(project, payee)));
+  const error = results.find(({ reason }) => reason)?.reason;
+  if (error || !haveAllResponded(relayers)) {
+    throw new Error(`The wallet may not be saved everywhere. ${error ? explain(error) : "A server does not respond."} Save it again later.`);
+  }
+  openStorage().setItem(nameStorage(session.wallet, project), payee);
+  return describeWalletsInForce({ wallets: [payee], isComplete: true });
+}
+
+export async function askForPayee(session, { project }) {
+  const details = { text: "Use an Ethereum wallet that you control, not an exchange's deposit address.", value: "", button: "Save the wallet" };
+  const payee = await session.dialog.askForText("Wallet for the prize", details, (text) => parsePayee(text, session.wallet));
+  return { text: await changePayee(session, project, payee) };
+}
+
+// Return a checksummed address, unless it is one of the network's contracts.
+export function parsePayee(text, { markets, tokens }) {
+  const payee = parseRecipient(text.trim());
+  const contracts = [...Object.values(markets).flatMap(({ address, holdout }) => [address, holdout]), ...Object.values(tokens)];
+  if (contracts.includes(payee.toLowerCase())) throw new Error("This is a contract's address, not a wallet's.");
+  return payee;
 }
 
 // Many public nodes serve only recent logs. The portal has all of them, a little later.

@@ -1,14 +1,14 @@
 // Reads a CSV file of predictions as zarathustra/kinds/predictions/entries.py does, with the same errors. This runs in the
 // browser because a server that saw the predictions could enter a copy. tests/conformance/services/portal/
 // test_browser_entries.py compares the two readers. A `template` is an EntryTemplate (services/portal/entry_template.py).
-import { couldBeClass, matchClasses, parseNumbers, requirePlain } from "./cells.js";
+import { couldBeClass, matchClasses, parseNumbers } from "./cells.js";
 import { findColumn, readTable, splitRows } from "./csv.js";
 import { preserveOrder } from "./lookup.js";
 import { foldCase, formatCount, formatNumber, indexUnique, quote, TRY_COMMAND_LINE, unescapeCell } from "./texts.js";
 
 const ROUNDING = 0.0051; // of a probability with two decimals
 const MAX_UNLISTED = 0.1; // of the rows
-const PROBABILITY = { low: 0, high: 1, tolerance: 1e-3 };
+const PROBABILITY = { low: 0, high: 1, tolerance: 1e-3, areShares: true };
 const UNLIMITED = { low: -Infinity, high: Infinity };
 const INDEX_COLUMNS = ["column 1", "Unnamed: 0"]; // the unnamed index that pandas and R write
 const NUMERIC_ID = /^([-+]?)(\d{1,40})(?:\.(\d{0,40}))?(?:e([-+]?\d{1,2}))?$/i;
@@ -198,8 +198,8 @@ function findIgnoredColumn({ columns }, used, maxValues) {
   return !used.some(varies) && [...columns.keys()].find((name) => !INDEX_COLUMNS.includes(name) && varies(name));
 }
 
-function readNumbers(table, names, { low, high, tolerance = 0 }) {
-  const columns = parseNumbers(table, names);
+function readNumbers(table, names, { low, high, tolerance = 0, areShares = false }) {
+  const columns = parseNumbers(table, names, areShares);
   table.lines.forEach((line, row) => {
     const wrong = columns.findIndex((values) => !(values[row] >= low - tolerance && values[row] <= high + tolerance));
     if (wrong < 0) return;
@@ -267,7 +267,6 @@ function readClasses({ columns, lines }, name, { classes, classCount }, warn) {
   if (!unlisted.length) return codes;
   const isAllowed = classes.length < classCount && unlisted.length <= MAX_UNLISTED * texts.length;
   for (const row of unlisted) {
-    requirePlain(texts[row], lines[row]);
     if (isAllowed && couldBeClass(classes, texts[row])) continue;
     throw new Error(`line ${lines[row]}: ${quote(name)} is ${texts[row] ? `${quote(texts[row])}, not a class` : "empty"}`);
   }

@@ -16,6 +16,7 @@ const TYPES = {
   Picks: "uint256 projectId,bytes32[] commitments,uint64 sequence",
   RelayedChoice: "uint256 projectId,bytes32[] commitments,uint64 sequence,address code",
   EntryNote: "uint256 projectId,bytes32[] commitments,bytes32 fileHash,string text,uint40 time",
+  NotesAccess: "uint256 projectId,address account,uint64 time",
   Join: "uint256 projectId,address account",
   Choice: "uint256 projectId,bytes32[] commitments,uint64 sequence",
   DisplayName: "string name,uint40 time",

@@ -42,10 +42,17 @@ async function fetchOnce(url, { signal, ...options }) {
   }
   if (response.ok) return response.json();
   const { status } = response;
-  const { message, detail = `status ${status}`, reason, code = "" } = await response.json().catch(() => ({}));
-  const [why, isAboutInput] = [String(message || detail), INPUT_REASONS.includes(reason)];
-  const text = isAboutInput ? `${why.charAt(0).toUpperCase()}${why.slice(1).replace(/\.$/, "")}.` : `${host} refused the request: ${why}`;
+  const { message, detail, reason, code = "" } = await response.json().catch(() => ({}));
+  const [why, isAboutInput] = [String(message || detail || "").replace(/\.$/, ""), INPUT_REASONS.includes(reason)];
+  const text = isAboutInput ? `${why.charAt(0).toUpperCase()}${why.slice(1)}.` : describeFailure(host, status, why);
   throw Object.assign(new Error(text), { reason, code, status, isAboutInput });
+}
+
+// A proxy's error page gives no reason `why`.
+function describeFailure(host, status, why) {
+  if (status === 429) return `The server ${host} is busy. Try again in a few minutes.`;
+  if (status >= 500) return `The server ${host} is unavailable at the moment${why && ` (${why})`}. Try again in a few minutes.`;
+  return `${host} refused the request${why ? `: ${why}` : ` without a reason (HTTP ${status})`}`;
 }
 
 // Send up to one block of nothing, which the server discards.

@@ -25,10 +25,23 @@ export async function fetchRecipients(project) {
   return { operator_set: operatorSet, recipients: keys };
 }
 
+/** @typedef {{market: {returnsOffers: boolean}, rewardsPaid: bigint}} Paying */
+
+/**
+ * Return a ticket's price, and the total of rewards beyond which its offer comes back unscored. A browser makes no dry
+ * run, so this is `compute_paid_limit` of zarathustra/core/returned_offers.py for a model of unknown worth.
+ * @param {Paying} project
+ * @param {bigint} price
+ * @returns {{price: string, paid_limit?: string}}
+ */
+export function describeOffer({ market, rewardsPaid }, price) {
+  return { price: String(price), ...(market.returnsOffers ? { paid_limit: String(rewardsPaid + price) } : {}) };
+}
+
 /**
  * Return a new entry, and its sealed file as `content`.
  * @param {object} wallet
- * @param {{id: number}} project
+ * @param {{id: number} & Paying} project
  * @param {{content: Uint8Array, cid: string}} model The plain one.
  * @param {{recipients: import("./sealed_file.js").Recipients, price: bigint}} offer
  */
@@ -39,7 +52,7 @@ export async function createSealedEntry(wallet, project, { content, cid }, { rec
     model_cid: cid,
     key,
     ...recipients,
-    price: String(price),
+    ...describeOffer(project, price),
     is_price_stated: true,
   };
   const sealed = sealModel(content, { ...buildTicket(wallet, project), ...seal });

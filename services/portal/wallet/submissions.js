@@ -1,5 +1,5 @@
 // A contributor's wallet actions after the bond is paid. Each reads the chain first, because the page may be out of date.
-import { sleep } from "./chain.js";
+import { CAPPED, sleep } from "./chain.js";
 import { hasCheck, sendInTime } from "./competitions.js";
 import { computeCid } from "./parameters.js";
 import { parseRecipient, prepareValue, send } from "./payments.js";
@@ -9,13 +9,15 @@ import { findEntry, requireModelKey, requireTicket } from "./tickets.js";
 import { ProjectUploads, readBytes } from "./uploads.js";
 
 // Values of the contracts' enums.
-const COMMITTED = 1;
+export const COMMITTED = 1;
 export const EVALUATING = 3;
 export const FINAL = 4;
+export const [WORSE, INVALID] = [3, 4];
 const [CANCELLED, UNREVEALED] = [8, 9];
 const NEEDS_REVEAL = 1;
 const SUSPENDED = 4;
 const AWAITING_KEY = 3;
+const NO_LIMIT = 2n ** 96n - 1n; // as in zarathustra/core/returned_offers.py
 
 const LAST_BLOCKS = 5n; // as in zarathustra/core/turn.py
 const KEY_BLOCKS = 3_600n; // as in zarathustra/core/project.py
@@ -59,7 +61,13 @@ export async function finishSubmission(session, options, files) {
 // Return whether the market will cancel the queue instead of evaluating it. A running task may still return its funds.
 async function isUnpayable(project) {
   if (!project.market.revealsInTurn || (await fetchSubmission(project, project.head)).status === EVALUATING) return false;
-  return project.status === SUSPENDED || project.poolFree < project.maxReward || project.budgetFree < project.fee;
+  return project.status === SUSPENDED || isPoolShort(project) || project.budgetFree < project.fee;
+}
+
+// Return whether the free pool is too small to buy a sealed model. This mirrors `find_min_pool` in Python.
+export function isPoolShort({ market, rewardRule, poolFree, maxReward, rewardRate, minGain }) {
+  const paysRemainder = market.paysRemainder && rewardRule === CAPPED;
+  return poolFree < maxReward && !(paysRemainder && poolFree >= rewardRate * BigInt(minGain));
 }
 
 async function cancel(session, project, index) {
@@ -84,7 +92,7 @@ async function askForFiles(session, project, commitment) {
 
 // Return the file with this CID. With its ticket, a sealed file can be rebuilt from the plain model.
 function askForModel(dialog, cid, ticket) {
-  const text = "Choose the file that you entered. The command line keeps a copy next to the ticket.";
+  const text = "Choose the file that you entered, or its copy next to the ticket.";
   return dialog.askForFile("Entry file", { text, accept: ".safetensors" }, async (file) => {
     const chosen = await readBytes(file);
     const content = isSealedTicket(ticket) && computeCid(chosen) === ticket.model_cid ? sealModel(chosen, ticket) : chosen;
@@ -95,10 +103,12 @@ function askForModel(dialog, cid, ticket) {
 
 // The sealed file is uploaded first: nobody but operators can read it, and a late offer costs no more than a late upload.
 async function offer(session, project, { index, uploadUrl }, { ticket, content }) {
-  const { parameters_cid: cid, salt, price, key } = ticket;
-  await send(session, "Offer the entry", project.market.call("offer", project.id, index, cid, salt, BigInt(price), hashKey(key)), {
+  const { parameters_cid: cid, salt, price, key, paid_limit: paidLimit = NO_LIMIT } = ticket;
+  const limited = { price: BigInt(price), paidLimit: BigInt(paidLimit), keyHash: hashKey(key) };
+  const terms = project.market.returnsOffers ? [limited] : [limited.price, limited.keyHash];
+  await send(session, "Offer the entry", project.market.call("offer", project.id, index, cid, salt, ...terms), {
     text: "This uploads your encrypted entry and states its price. Only operators can read it, unless it wins.",
-    rows: { "Lowest reward": project.currency.format(BigInt(price)) },
+    rows: { "Your price": project.currency.format(BigInt(price)) },
     warning: "If you do not offer it before the deadline, you lose one fee.",
     prepare: () => new ProjectUploads(session, project.id, uploadUrl).putModel(content, ticket),
   });

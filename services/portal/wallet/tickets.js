@@ -28,8 +28,11 @@ function listEntries({ account, chainId }, project) {
 export async function createEntry(wallet, project, cid, seal = {}) {
   const salt = toHex(crypto.getRandomValues(new Uint8Array(SALT_BYTES)));
   const ticket = { ...buildTicket(wallet, project, cid, salt), ...seal, drawn_at: Number(await wallet.fetchHead()) };
-  const entry = buildEntry(ticket);
-  const name = nameFile(entry);
+  return storeEntry(buildEntry(ticket));
+}
+
+export function storeEntry(entry) {
+  const [name, { ticket }] = [nameFile(entry), entry];
   openStorage().setItem(name, encode(ticket));
   if (openStorage().getItem(name) !== encode(ticket)) throw new Error("This browser did not store the ticket.");
   return entry;

@@ -8,8 +8,7 @@ import { enterForFree, needsResending, pickEntry, resendEntry } from "./free_ent
 import { openJoinLink } from "./join_links.js";
 import { connectRelayers } from "./leaving.js";
 import { encodeLookup } from "./lookup.js";
-import { describeWalletsInForce, fetchWalletsInForce } from "./payee.js";
-import { parseRecipient } from "./payments.js";
+import { changePayee, describeWalletsInForce, fetchWalletsInForce, parsePayee } from "./payee.js";
 import { IdIndex, readPredictions } from "./predictions.js";
 import { NOT_INVITED } from "./registrar.js";
 import { fetchJson } from "./requests.js";
@@ -46,6 +45,7 @@ export class UploadForm {
       event.preventDefault();
       this.#submit();
     });
+    find("save-payee")?.addEventListener("click", () => this.#run((status) => this.#savePayee(status)));
     find("own-entries").addEventListener("click", ({ target: { dataset } }) => {
       if (dataset.pick) this.#run((status) => this.#pick(dataset.pick, !dataset.isPicked, status));
     });
@@ -95,6 +95,16 @@ export class UploadForm {
     });
   }
 
+  async #savePayee(status) {
+    const [field, account] = [this.form.elements.payee, findAccount()];
+    if (account?.address !== this.address) throw new Error(SWITCHED);
+    if (!account) throw new Error("Submit an entry first. The wallet is saved with it.");
+    const payee = this.#parsePayee(field.value.trim(), status);
+    const text = await changePayee({ wallet: connectWithKey(account.key, this.network), dialog: status }, this.#rule.project, payee);
+    field.value = "";
+    return ["good", text];
+  }
+
   async #resend(file, status) {
     const { key } = findAccount() ?? {};
     if (!key) throw new Error("This browser has no account. Open your join link, or restore the account that you entered with.");
@@ -138,6 +148,7 @@ export class UploadForm {
     removeEventListener("beforeunload", prevent);
     find("payee-in-force")?.replaceChildren(); // the action may have changed the wallet
     this.#running = undefined;
+    dispatchEvent(new Event("content")); // a student's note can change while the list stays the same
     this.#updateControls();
     this.#showEntries();
     this.#showPayee();
@@ -165,7 +176,7 @@ export class UploadForm {
   }
 
   async #enter(fields, status) {
-    if (containsSecret(fields.note + fields.predictions.name)) throw new Error("The note contains an account secret, and notes are public. Nothing was submitted.");
+    if (containsSecret(fields.note + fields.predictions.name)) throw new Error("The note contains an account secret, which others could read. Nothing was submitted.");
     const named = fields.payee && this.#parsePayee(fields.payee.trim(), status);
     const shown = this.address;
     const doubts = [];
@@ -175,7 +186,7 @@ export class UploadForm {
     const hasPrize = "payee" in fields;
     const defaultPayee = hasPrize && this.form.dataset.paysAccount ? address : undefined;
     const { releaseKey } = this.form.dataset;
-    const [name, note] = [fields.name, fields.note].map((text) => text.replace(/\s+/g, " ").trim());
+    const [name, note] = [fields.name ?? "", fields.note].map((text) => text.replace(/\s+/g, " ").trim());
     // Submitting a file again must not erase its note.
     const getNote = (commitment) => (!note && document.querySelector(`[data-note-of="${commitment}"]`)?.textContent) || addFileName(note, fields.predictions);
     const options = { ...this.#rule, isPicked: Boolean(fields.isPicked), releaseKey, payee: named, defaultPayee, name, getNote, joinCode };
@@ -202,10 +213,8 @@ export class UploadForm {
   }
 
   #parsePayee(text, status) {
-    const [payee, { markets, tokens }] = [parseRecipient(text), this.network];
-    const contracts = [...Object.values(markets).flatMap(({ address, holdout }) => [address, holdout]), ...Object.values(tokens)];
-    if (contracts.includes(payee.toLowerCase())) throw new Error("This is a contract's address, not a wallet's.");
-    if (text !== payee) status.warn("An address in lower case has no checksum, so compare it with your wallet's. To correct it, submit again.");
+    const payee = parsePayee(text, this.network);
+    if (text !== payee) status.warn("An address in lower case has no checksum, so compare it with your wallet's. To correct it, save it again.");
     return payee;
   }
 
@@ -216,7 +225,7 @@ export class UploadForm {
       throw new Error(`${file.name} has changed or moved. Choose it again.`);
     });
     try {
-      return encodeLookup(template, readPredictions(await unpack(content, MAX_FILE_MIB << 20), template, index, (text) => status.warn(text), report));
+      return encodeLookup(template, readPredictions(await unpack(content, MAX_FILE_MIB << 20, template.idColumns[0]), template, index, (text) => status.warn(text), report));
     } catch (error) {
       this.form.elements.predictions.value = ""; // a browser cannot read the corrected file until it is chosen again
       throw new Error(`${file.name}: ${error.message}\nThis competition takes a table with ${template.columns}. Nothing was submitted.`);
@@ -272,9 +281,9 @@ function describeResult(inForce, account, checkMinutes) {
   const duties = [
     checkMinutes && `The deadline is near, so check in ${formatCount(checkMinutes, "minute")} that your entry still counts.`,
     inForce?.wallets.some((one) => one.toLowerCase() === account) && "The address is this browser's own account. Download its backup, or the prize is lost with the browser's data.",
-    inForce?.wallets.length === 0 && "Unless you name a wallet with any of your entries, a prize goes to this browser's account. Download its backup, and collect the prize under Account.",
+    inForce?.wallets.length === 0 && "Unless you save a wallet, a prize goes to this browser's account. Download its backup, and collect the prize under Account.",
   ].filter(Boolean);
-  const condition = inForce ? "one of its relayers is honest and keeps running" : "the server that has it keeps running";
+  const condition = inForce ? "one of the servers that have it is honest and keeps running" : "the server that has it keeps running";
   const opening = `Your entry counts${duties.length ? "" : `, and you do not have to come back, as long as ${condition}`}.`;
   return [opening, inForce && describeWalletsInForce(inForce), ...duties].filter(Boolean).join(" ");
 }
@@ -283,11 +292,11 @@ function describeResult(inForce, account, checkMinutes) {
 class Status {
   #warnings = new Set();
 
-  constructor({ metric, factor, shuffled, isClass }) {
-    Object.assign(this, { metric, factor: Number(factor), shuffled, isClass });
+  constructor({ metric, factor, shuffled }) {
+    Object.assign(this, { metric, factor: Number(factor), shuffled });
     for (const name of ["place", "score", "warnings"]) find(`upload-${name}`).replaceChildren();
     find("upload-status").hidden = false;
-    this.say("Checking the file…");
+    this.say("Checking…");
     find("upload-status").scrollIntoView({ block: "center" });
   }
 
@@ -334,9 +343,9 @@ class Status {
     Object.assign(find("upload-text"), { className: `callout ${tone}`, textContent: this.#reword(text) });
   }
 
-  // A class's pages call the relayer a scoring server. Some of these messages are the relayer's own.
+  // This form calls a relayer a scoring server, which needs no explanation. Some of these messages are the relayer's own.
   #reword(text) {
-    return this.isClass ? text.replace(/(?<= )relayer/g, "scoring server") : text;
+    return text.replace(/(?<= )relayer/g, "scoring server");
   }
 
   #format(score, step = 0) {

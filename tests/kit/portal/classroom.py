@@ -19,8 +19,9 @@ from tests.kit.portal.browser import list_errors, list_violations
 from tests.kit.portal.uploads import submit_form
 from tests.kit.prediction_files import make_solution
 from tests.kit.wording import find_chain_words
+from zarathustra.core.formatting.classes import name_student
 from zarathustra.formats.archives import build_archive
-from zarathustra.signing.join_codes import parse_join_code
+from zarathustra.signing.join_codes import parse_join_code, parse_join_link
 
 ROWS: Final = 2_400
 SOLUTION: Final = make_solution(ROWS, price=np.random.default_rng(0).normal(200_000, 50_000, ROWS).round())
@@ -110,14 +111,22 @@ class Classroom:
         async with self._open_link(student) as tab:
             if student.habit == "resubmits":
                 await _submit(tab, 2 * student.rmse, "draft.csv", COUNTS)
-            await _submit(tab, student.rmse, "final.zip", COUNTS, name=f"Student {student.number}")
+            await _submit(tab, student.rmse, "final.zip", COUNTS, note="my trick")
             if student.habit == "resubmits":
                 await _submit(tab, 3 * student.rmse, "worse.csv", "This entry does not count")
                 await tab.locator("tr", has_text="worse.csv").get_by_text("not counted").wait_for()
                 await self._inspect(tab, "submitted")
+                await self._check_privacy(tab)
             if student.habit in ("switches", "resubmits"):
                 await tab.locator("tr", has_text="draft.csv").get_by_text("not counted").wait_for()
                 await tab.locator("tr", has_text="final.zip").get_by_text("counts").wait_for()
+
+    async def _check_privacy(self, tab: Page) -> None:
+        """The student has no field for a name, and nobody else is sent her file names and notes."""
+        assert not await tab.locator("#upload [name=name]").count()
+        path = f"{HERE}/entries/{await tab.get_attribute('#entries', 'data-entrant')}"
+        for public in (path, f"/v1{path}"):
+            assert "my trick" not in await self._wait_for(public, lambda text: "not counted" in text)
 
     async def _replace_link(self, student: Student) -> None:
         """Somebody else has used the link for the best entry of the class, which must not be ranked."""
@@ -145,26 +154,28 @@ class Classroom:
     async def _check_grades(self) -> None:
         places = list(enumerate(self._graded, 1))
         table = [(int(row["place"]), row["name"], float(row["score"])) for row in await self._wait_for_scores("score")]
-        assert table == [(place, f"Student {one.number}", pytest.approx(one.rmse, abs=1)) for place, one in places], (
-            table
-        )
+        expected = [(place, self._get_pseudonym(one), pytest.approx(one.rmse, abs=1)) for place, one in places]
+        assert table == expected, table
         await self._wait_for(f"/v1{HERE}/leaderboard.csv", lambda text: len(text.splitlines()) == len(places) + 1)
         sheet = {row["name"]: row for row in await self._teacher.grade(self._roster)}
         assert sheet.keys() == {one.name for one in self._students}, sheet
         for place, student in places:
             row, entries = sheet.pop(student.name), {"resubmits": 3, "switches": 2}.get(student.habit, 1)
             assert (int(row["place"]), int(row["entries"])) == (place, entries), row
+            assert row["student_note"] == "final.zip: my trick", row
             assert float(row["final_score"]) == pytest.approx(student.rmse, abs=1), row
         assert not any(row["place"] or row["final_score"] for row in sheet.values()), sheet
 
     async def _look_around(self, phase: str) -> None:
+        pseudonym = self._get_pseudonym(self._students[0])
         async with self._open_link(self._students[0]) as tab:
             for path in TABS:
                 await tab.goto(self._url + HERE + path)
                 if path == "/leaderboard":
-                    assert "Student 0" in await tab.locator("tr.mine").inner_text()
+                    assert pseudonym in await tab.locator("tr.mine").inner_text()
                 if path in ("/entries", "/enter"):
-                    await tab.get_by_role("heading", name="My submissions: Student 0").wait_for()
+                    await tab.get_by_role("heading", name=f"My submissions: {pseudonym}").wait_for()
+                    await tab.get_by_text("final.zip: my trick").wait_for()
                 if (path, phase) == ("/enter", "ranked"):
                     assert await tab.inner_text("h1") == "Your result"
                     assert not await tab.is_visible("#resend")
@@ -202,6 +213,9 @@ class Classroom:
             assert code[:40] not in sent
             assert f"ller%2D{student.number}" not in sent  # of the name in the link
             assert parse_join_code(code).key.reveal().hex() not in sent
+
+    def _get_pseudonym(self, student: Student) -> str:
+        return name_student(parse_join_link(self._links[student.name])[1].address)
 
     def _having(self, *habits: str) -> list[Student]:
         return [one for one in self._students if one.habit in habits]

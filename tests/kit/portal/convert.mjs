@@ -15,7 +15,7 @@ const functions = {
   ...secrets,
   formatPublicScore,
   selectCounting,
-  unpack: async (file) => toHex(await unpack(Buffer.from(file, "hex"), 1 << 20)),
+  unpack: async (file, needed) => toHex(await unpack(Buffer.from(file, "hex"), 1 << 20, needed)),
   getGasLimits: () => gas,
   encryptEntry: (key, model, salt) => toHex(secrets.encryptEntry(key, Buffer.from(model, "hex"), salt)),
   sealModel: (model, ticket) => toHex(sealModel(Buffer.from(model, "hex"), ticket)),

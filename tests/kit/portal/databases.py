@@ -15,6 +15,7 @@ from sqlalchemy import select
 from services.portal.projection.database import Database
 from services.portal.projection.fold import TakenEvent, fold_events
 from services.portal.projection.tables import operators, projects, submissions
+from tests.kit.chain.deployment import DEPLOYMENT
 from zarathustra.core.reorgs import TimedRecord
 
 DEBIAN: Final = Path("/usr/lib/postgresql")  # Debian installs the binaries here, outside the PATH
@@ -50,7 +51,9 @@ def run_postgresql() -> Iterator[str]:
 async def take(database: Database, records: Sequence[TimedRecord]) -> None:
     """Apply event records to the projection in one batch."""
     async with database.write() as connection:
-        await fold_events(connection, [TakenEvent(timed.record, timed.timestamp_s * 1_000) for timed in records])
+        await fold_events(
+            connection, [TakenEvent(timed.record, timed.timestamp_s * 1_000) for timed in records], DEPLOYMENT
+        )
 
 
 async def read_answers(database: Database) -> Mapping[str, Sequence[Any]]:

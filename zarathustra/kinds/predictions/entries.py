@@ -29,13 +29,14 @@ from zarathustra.datasets.tables.table import (
     Avoidable,
     RawTable,
     Request,
+    Table,
     clean_text,
     find_column,
     refuse,
 )
 from zarathustra.formats.metrics import Metric
 from zarathustra.formats.open_architecture import MAX_OUTPUT, OpenArchitecture
-from zarathustra.formats.preprocessing import Array, Columns, PredictionFiles
+from zarathustra.formats.preprocessing import Array, PredictionFiles
 from zarathustra.kinds.predictions.classes import could_be_class, match_classes, parse_value
 from zarathustra.kinds.predictions.description import (
     FAR_OFF,
@@ -241,7 +242,7 @@ def _read_values(raw: RawTable, template: Template) -> Array:
     if form is Form.RANKING:
         return _read_rankings(raw, names[0], setup.target.classes, template.metric.top_k)
     if form is Form.PROBABILITY:
-        return _read_numbers(raw, names, 0, 1, tolerance=OVERSHOOT)
+        return _read_probabilities(raw, names)
     limit = np.inf if form is Form.SCORE else MAX_OUTPUT * template.scale  # operators would clip larger values
     if template.metric.uses_ranks:
         return preserve_order(_read_numbers(raw, names, -np.inf, np.inf), limit)
@@ -305,9 +306,20 @@ def _find_target_columns(names: Sequence[str], targets: Sequence[str]) -> list[s
     return [find_column(target, names) for target in targets]
 
 
-def _read_numbers(raw: RawTable, names: Sequence[str], low: float, high: float, *, tolerance: float = 0) -> Array:
-    """Read columns of numbers from `low` to `high`. A value that is outside by at most `tolerance` is clipped."""
-    columns = _parse_numbers(replace(raw, cells=raw.cells.select(names)))
+def _read_probabilities(raw: RawTable, names: Sequence[str]) -> Array:
+    return _read_numbers(raw, names, 0, 1, tolerance=OVERSHOOT, are_shares=True)
+
+
+def _read_numbers(
+    raw: RawTable, names: Sequence[str], low: float, high: float, *, tolerance: float = 0, are_shares: bool = False
+) -> Array:
+    """Read columns of numbers from `low` to `high`. A value that is outside by at most `tolerance` is clipped.
+
+    "12%" is 12, as in a host's table, unless the numbers `are_shares`.
+    """
+    table = _parse_numbers(replace(raw, cells=raw.cells.select(names)))
+    percentages = [name for name, unit in table.units.items() if are_shares and unit == "%"]
+    columns = {**table.columns, **{name: table.columns[name] / 100 for name in percentages}}
     if nested := [name for name in names if columns[name].ndim > 1]:
         raise refuse(f"the column {nested[0]!r} holds lists, but needs one number in each row")
     values = np.column_stack([columns[name] for name in names]).astype(np.float64)
@@ -319,7 +331,7 @@ def _read_numbers(raw: RawTable, names: Sequence[str], low: float, high: float, 
     return values.clip(low, high)
 
 
-def _parse_numbers(raw: RawTable) -> Columns:
+def _parse_numbers(raw: RawTable) -> Table:
     """Parse every column as numbers. Raises Invalid if no cell shows whether "47,135" has a decimal comma."""
     texts = (
         cells for cells in raw.cells.columns if pa.types.is_string(cells.type) or pa.types.is_large_string(cells.type)
@@ -327,14 +339,14 @@ def _parse_numbers(raw: RawTable) -> Columns:
     has_commas = any(pc.any(pc.match_substring(cells, COMMA)).as_py() for cells in texts)
     default = None if has_commas else raw.decimal  # the commas between cells say nothing about those inside quotes
     try:
-        return parse_columns(raw, dict.fromkeys(raw.cells.column_names, "number"), default=default).columns
+        return parse_columns(raw, dict.fromkeys(raw.cells.column_names, "number"), default=default)
     except Avoidable as error:  # an entry has none of the options of `project init`
         advice = ": write more decimals, or no separator" if error.plain.endswith(TWO_MEANINGS) else ""
         raise refuse(error.plain + advice) from None
 
 
 def _read_class_probabilities(raw: RawTable, names: Sequence[str], template: Template) -> Array:
-    form, values = template.form, _read_numbers(raw, names, 0, 1, tolerance=OVERSHOOT)
+    form, values = template.form, _read_probabilities(raw, names)
     sums = values.sum(axis=1, keepdims=True)
     if len(wrong := np.flatnonzero(np.abs(sums - 1) > min(ROUNDING * len(names), 0.5))):
         raise refuse(f"line {raw.lines[wrong[0]]}: the probabilities add up to {sums[wrong[0], 0]:.4g}, and not to 1")

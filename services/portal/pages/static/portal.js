@@ -64,11 +64,15 @@ async function refresh() {
   if (current.dataset.look !== main.dataset.look) return reload(); // the portal has a new release
   const known = new Map(parts.map((part) => [part.id, part]));
   parts = [...current.querySelectorAll(":scope [id]")].map((part) => ({ id: part.id, html: part.innerHTML }));
+  let hasChanged = false;
   for (const part of parts) {
     const shown = document.getElementById(part.id);
     if (!shown || !known.has(part.id)) return reload();
-    if (known.get(part.id).html !== part.html) shown.innerHTML = part.html;
+    if (known.get(part.id).html === part.html) continue;
+    shown.innerHTML = part.html;
+    hasChanged = true;
   }
+  if (hasChanged) dispatchEvent(new Event("content")); // for wallet/private_notes.js
   for (const id of known.keys()) if (!parts.some((part) => part.id === id)) document.getElementById(id)?.remove();
   decorate();
 }

@@ -21,7 +21,7 @@ from services.portal.projection.reads.queries import (
     select_projects,
 )
 from services.portal.projection.reads.standings import list_standings, read_board
-from services.portal.projection.reads.story import explain, parse_reason
+from services.portal.projection.reads.story import explain, parse_reason, read_miss
 from services.portal.projection.tables import (
     REPORT,
     accounts,
@@ -159,6 +159,7 @@ async def _read_entry(connection: AsyncConnection, row: RowMapping, project: Pro
         lost=str(find_lost_bond(submission, project.terms, await read_claim(connection, submission))),
         reason=None if reason is None else explain(reason),
         unit=project.unit,
+        miss=await read_miss(connection, submission, project),
     )
 
 

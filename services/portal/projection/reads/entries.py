@@ -1,5 +1,6 @@
 """Reads one account's entries in a competition, from the chain's events and relayers' stored lists."""
 
+from dataclasses import replace
 from typing import Final
 
 from sqlalchemy import select
@@ -28,6 +29,8 @@ async def list_entries(connection: AsyncConnection, project: Project, account: A
     if format_address(account) in await read_revoked(connection, project.project_id):
         return ()
     rows = await _read_rows(connection, project.project_id, account)
+    if project.is_class:  # a relayer that is not upgraded still publishes students' notes
+        rows = [replace(row, note=None) for row in rows]
     if all(row.public_score is None for row in rows) and (board := await read_board(connection, project.project_id)):
         best = (row for row in board.rows if row.account == account)  # a long history omits inactive accounts
         rows += [HistoryRow(account, None, min(row.uploaded_at, MAX_TIME), row.score) for row in best]

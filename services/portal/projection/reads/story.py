@@ -9,25 +9,25 @@ from sqlalchemy import RowMapping, and_, func, select
 from sqlalchemy.ext.asyncio import AsyncConnection
 
 from services.portal.projection.history import read_events
+from services.portal.projection.misses import explain_unpaid_model, is_miss
+from services.portal.projection.money import find_lost_bond
 from services.portal.projection.reads.fees import GetRelease
 from services.portal.projection.reads.forecast import read_forecast
-from services.portal.projection.reads.queries import find_project, find_submission, read_claim
+from services.portal.projection.reads.queries import find_project, find_submission, list_champions, read_claim
 from services.portal.projection.tables import REPORT, facts, files, state, submissions
 from services.portal.projection.views import find_stakes, to_time
 from services.portal.schemas import CastVote, Change, Project, Submission, SubmissionStory, TimelineStep, Why
-from services.portal.tokens import get_token
 from zarathustra.core import events
 from zarathustra.core.competition import TaskKind
 from zarathustra.core.errors import Unknown
 from zarathustra.core.events import ChainEvent
-from zarathustra.core.formatting.explanations import AWAITING_KEY, WIN_UNDONE, explain_outcome, explain_refused_win
+from zarathustra.core.formatting.explanations import AWAITING_KEY, WIN_UNDONE, explain_outcome
 from zarathustra.core.messages import Abstained, AttestationSigned, Message
 from zarathustra.core.outcomes import Outcome
 from zarathustra.core.project import SubmissionStatus
 from zarathustra.core.reasons import Reason
 from zarathustra.core.timeline import Seen, Situation, Stage, Step, build_timeline
 from zarathustra.core.types import BlockNumber, OperatorId, ProjectId, SetVersion, TaskId, Wei
-from zarathustra.formats.gain_texts import explain_miss
 from zarathustra.wire.codec import decode, decode_as, decode_event
 from zarathustra.wire.json_view import to_json_value
 
@@ -56,10 +56,15 @@ async def read_story(
     has_check = bool(await connection.scalar(select(submissions.c.is_check).where(is_first)))
     project = await find_project(connection, project_id)
     is_sealed = project.is_sealed(get_release(ProjectId(project_id)))
+    miss = await read_miss(connection, submission, project)
+    explanation = miss or explain_submission(submission, reason, has_check=has_check, is_sealed=is_sealed)
+    if is_miss(submission):
+        is_fee_lost = find_lost_bond(submission, project.terms) > 0
+        explanation = explain_outcome(Outcome.NOT_IMPROVED, miss=miss, is_fee_lost=is_fee_lost)
     return SubmissionStory(
         submission=submission,
-        explanation=_explain_miss(submission, project)
-        or explain_submission(submission, reason, has_check=has_check, is_sealed=is_sealed),
+        explanation=explanation,
+        miss=miss,
         timeline=_describe_steps(steps),
         votes=tuple(vote for one in seen if (vote := _describe_vote(one)) is not None),
         report_cid=reports[-1] if reports else None,
@@ -69,31 +74,10 @@ async def read_story(
     )
 
 
-def _explain_miss(submission: Submission, project: Project) -> str:
-    """Say why a model of a continuous project missed; empty for any other submission."""
-    is_model = submission.index != 0 and not submission.is_check and submission.claim_number is None
-    if not is_model or submission.outcome != Outcome.NOT_IMPROVED.name:
-        return ""
-    if refusal := explain_refusal(submission, project):
-        return explain_outcome(Outcome.NOT_IMPROVED, miss=refusal)
-    is_unit_known = project.champion_value is not None
-    miss = explain_miss(
-        project.measure if is_unit_known else None,
-        champion=submission.champion_score or 0,
-        challenger=submission.challenger_score or 0,
-        bound=submission.gain_lower_bound or 0,
-        min_gain=project.terms.min_gain,
-    )
-    return explain_outcome(Outcome.NOT_IMPROVED, miss=miss)
-
-
-def explain_refusal(submission: Submission, project: Project) -> str:
-    """Say why a sealed model missed although its gain was proven; empty for any other submission."""
-    gain = submission.gain_lower_bound or 0
-    if submission.price is None or submission.outcome != Outcome.NOT_IMPROVED.name or gain < project.terms.min_gain:
-        return ""
-    token = get_token(project)
-    return explain_refused_win(project.terms.rewards, gain=gain, price=int(submission.price), token=token)
+async def read_miss(connection: AsyncConnection, submission: Submission, project: Project) -> str:
+    """Say why a model of a continuous project was not paid; empty for any other submission."""
+    champions = await list_champions(connection, project.project_id) if is_miss(submission) else ()
+    return explain_unpaid_model(submission, project, champions)
 
 
 def explain_submission(

@@ -115,14 +115,14 @@ async def test_any_link_signs_everybody_else_out_and_loses_no_secret(
     await tab.goto(page)
     file = {"name": "ben.csv", "mimeType": "text/csv", "buffer": b"id,price"}
     await tab.set_input_files("#upload [name=predictions]", file)
-    await tab.fill("#upload [name=name]", "Ben")
+    await tab.fill("#upload [name=note]", "Ben")
     await tab.check("#upload [name=isPicked]")
     await tab.goto(page.replace("/enter", "/rules"))
     await tab.get_by_role("button", name="Sign out").click()
     await tab.go_back()
     await shows(tab, NOBODY)
     assert await tab.evaluate(FILLED_FIELDS) == []
-    await tab.fill("#upload [name=name]", "Ben")  # and leaves without signing in
+    await tab.fill("#upload [name=note]", "Ben")  # and leaves without signing in
     await tab.goto(lab.get_link(ADA))
     await shows(tab, f"Submit as {ADA}")
     assert await tab.evaluate(FILLED_FIELDS) == []

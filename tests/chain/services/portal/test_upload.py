@@ -1,6 +1,7 @@
 """Browser tests of a visitor without a wallet, who enters a CSV file through real relayers on the real contracts."""
 
 import asyncio
+import json
 import re
 from collections.abc import AsyncIterator, Awaitable, Callable
 from contextlib import asynccontextmanager
@@ -21,11 +22,11 @@ from tests.kit.chain.accounts import open_account
 from tests.kit.chain.competition import PRIZE_TERMS, TEST_SET
 from tests.kit.chain.market import ACCOUNTS, OWNER, TestMarket
 from tests.kit.portal.browser import DEADLINE_MS
-from tests.kit.portal.uploads import UploadScene, open_upload_scene
+from tests.kit.portal.uploads import UploadScene, open_upload_scene, submit_form
 from tests.kit.prediction_files import build, get_template, make_solution
 from tests.kit.relayer import fetch_balance, let_the_relayer_win, release_with_real_check
 from tests.kit.waiting import until, within
-from tests.kit.wording import find_model_words
+from tests.kit.wording import find_jargon, find_model_words
 from zarathustra.chain.contract_releases import FOURTH, NEWEST
 from zarathustra.core import digests
 from zarathustra.core.types import Address
@@ -86,6 +87,10 @@ async def test_visitor_drops_a_file_sees_its_place_and_is_paid_without_coming_ba
     draft = build(tmp_path, SOLUTION, metric="auc", prize="1 ETH")
     async with open_upload_scene(market, anvil.url, tmp_path, draft, PRIZE_TERMS, width) as scene:
         contest, visitor, table = scene.contest, scene.visitor, predict(0.5)
+        for tab in ("/data", "/leaderboard", "/rules", "/enter", ""):
+            await visitor.open(f"/projects/1{tab}")
+            assert find_jargon(await visitor.tab.inner_text("main")) == [], tab
+        await visitor.inspect("Use the command line or a notebook")
         await visitor.follow("Drop a CSV file")
         assert "README.txt" in ZipFile(await scene.download("data.zip")).namelist()
         sample = (await scene.download("sample_submission.csv")).read_text()
@@ -93,13 +98,14 @@ async def test_visitor_drops_a_file_sees_its_place_and_is_paid_without_coming_ba
         assert "line 5: the id '7' is not a row of this competition" in refusal
         await visitor.inspect("Nothing was submitted")
 
-        result = await scene.submit(table.to_csv(), name="Ada", note="<b>boosted</b> trees")
+        result = await scene.submit(table.to_csv(), name="Ada O'Neil", note="<b>boosted</b> trees")
         assert "Place 1 of 1" in result
         assert DONE in result
         await visitor.inspect("<b>boosted</b> trees")
         assert find_model_words(refusal + await visitor.tab.inner_text("main")) == []
+        assert find_jargon(await visitor.tab.inner_text("main")) == []
         key = parse_secret((await scene.download("Download the backup")).read_text())
-        await visitor.tab.close()
+        await visitor.tab.goto("about:blank")
 
         account, model = compute_address(key), convert_predictions(table, get_template(draft))
         place, cid = (market.deployment.chain_id, market.deployment.get_market(1).address, 1), compute_cid(model)
@@ -115,6 +121,16 @@ async def test_visitor_drops_a_file_sees_its_place_and_is_paid_without_coming_ba
             return await fetch_balance(contest, WALLET) >= PRIZE_TERMS.guaranteed
 
         await until(is_paid)
+        await visitor.site.wait_for("/projects/1", "was sent to the wallet")
+        winner = json.loads((await visitor.site.ask("/v1/projects/1"))[2])["competition"]["winner"]["index"]
+        for tab in ("", f"/entries/0x{account.hex()}", f"/submissions/{winner}", "/leaderboard"):
+            await visitor.open(f"/projects/1{tab}")
+            await visitor.sees(f"The prize was sent to the wallet 0x{WALLET.hex()}")
+        await visitor.inspect("Ada O'Neil")
+        transaction = await visitor.tab.locator(".payment code").last.text_content()
+        assert WALLET.hex() in str((await market.rpc.call("eth_getTransactionReceipt", transaction))["logs"])
+        await visitor.open("/projects/1/rules")
+        assert not re.search("costs only gas|zarathustra submission", await visitor.tab.text_content("#winning"))
 
 
 async def test_form_shows_the_wallet_that_another_browser_has_named_and_keeps_it(
@@ -135,7 +151,10 @@ async def test_form_shows_the_wallet_that_another_browser_has_named_and_keeps_it
         assert "127.0.0.1" not in refusal
         assert [one.list_stored_models() for one in scene.relayers] == [[], []]
         await tab.clear_console_messages()
-        score = re.search(r"This entry: RMSE (\S+)", await scene.submit(write(1.1), name="Ada"))[1]
+        workbook = tmp_path / "predictions.xlsx"
+        solution.assign(price=(solution.price * 1.1).map("${:,.2f}".format)).to_excel(workbook, index=False)
+        await tab.set_input_files("#upload [name=predictions]", workbook)
+        score = re.search(r"This entry: RMSE (\S+)", await submit_form(tab, name="Ada"))[1]
         secret = (await scene.download("Download the backup")).read_text()
 
         other = replace(scene, visitor=replace(visitor, tab=await scene.open_device()))
@@ -162,6 +181,13 @@ async def test_form_shows_the_wallet_that_another_browser_has_named_and_keeps_it
         )
         account = compute_address(parse_secret(secret))
         assert [(await one.client.fetch_status(1, account)).payee for one in scene.relayers] == [WALLET, WALLET]
+
+        await tab.fill("#upload [name=payee]", earlier)
+        await visitor.press("Save only the wallet")
+        await tab.locator("#upload-text.good", has_text=earlier).wait_for()
+        assert {(await one.client.fetch_status(1, account)).payee.hex() for one in scene.relayers} == {earlier[2:]}
+        await tab.route("**/v1/relayer", lambda route: route.fulfill(status=503, body="<html>"))
+        assert "is unavailable at the moment. Try again in a few minutes" in await scene.submit(write(1.2))
 
 
 async def test_student_keeps_its_best_entry_through_failed_uploads_and_can_pick_another(
@@ -279,7 +305,7 @@ async def test_entry_survives_cuts_a_forgotten_wallet_and_a_key_that_does_not_fi
         await tab.clear_console_messages()  # of the outages
         await visitor.open("/projects/1/enter")
         assert "not one of this account's entries" in await scene.submit(predict(0.1).to_csv())
-        assert "A relayer has this entry" in await scene.submit(best)
+        assert "A scoring server has this entry" in await scene.submit(best)
         await visitor.inspect("Send an entry again")
         await let_the_relayer_win(contest)
         await until(is_paid)

@@ -1,6 +1,7 @@
 """Tests of entering a continuous project with a browser wallet. Contracts, upload service and portal are real."""
 
 import json
+import re
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from dataclasses import dataclass, replace
@@ -10,6 +11,7 @@ import msgspec
 import numpy as np
 import pytest
 import pytest_asyncio
+import torch
 from safetensors.numpy import load, save
 
 from devnet.example import load_artefacts
@@ -21,10 +23,10 @@ from services.portal.projection.actions import KEY_PATIENCE_BLOCKS
 from tests.kit.bases import write_tiny_base
 from tests.kit.chain.accounts import TERMS, open_account, publish
 from tests.kit.chain.anvil import mine
-from tests.kit.chain.market import ACCOUNTS, CONTRIBUTOR, ETHER, IMPROVED, OPERATOR_KEYS, OWNER, TestMarket
+from tests.kit.chain.market import ACCOUNTS, CONTRIBUTOR, ETHER, IMPROVED, OPERATOR_KEYS, OWNER, WORSE, TestMarket
 from tests.kit.chain.releases import on_unsealed_contracts
 from tests.kit.drop_box import FREE, serve_drop_box
-from tests.kit.line_project import LINE_TERMS, build_artefacts, build_model
+from tests.kit.line_project import LINE_TERMS, create_artefacts
 from tests.kit.portal.browser import list_errors, open_tab
 from tests.kit.portal.live import open_live_site
 from tests.kit.portal.visitor import Visitor
@@ -38,7 +40,9 @@ from zarathustra.core.sealing import Seller
 from zarathustra.core.types import Cid, ProjectId, SubmissionIndex, Wei
 from zarathustra.drafting.baselines.networks import build_random_parameters
 from zarathustra.files.lora import build_empty_adapter
+from zarathustra.files.state_dicts import encode_state
 from zarathustra.formats.language_model import PinnedModel, encode_language_architecture
+from zarathustra.formats.parameters import parse_trained
 from zarathustra.formats.sealed_model import derive_operator_key, find_model_key, open_model, read_header
 from zarathustra.runtime.rate_limits.per_client import RateLimiter
 from zarathustra.sdk.bases import pin_base
@@ -51,6 +55,7 @@ from zarathustra.store.unixfs import compute_cid
 pytest_plugins = ["tests.kit.chain.anvil_fixture"]
 
 MODEL = build_random_parameters(load_artefacts().architecture, seed=7)
+OTHER_MODEL = build_random_parameters(load_artefacts().architecture, seed=8)
 ACCEPT_PLAIN = "Accept unsealed-model"
 PROJECT = ProjectId(1)
 LINEAR = replace(TERMS, reward_rule=RewardRule.LINEAR, reward_rate=Wei(ETHER // IMPROVED.gain_lower_bound))
@@ -82,7 +87,7 @@ class Scene:
         return parse_ticket([path for path in self.user.saved if path.suffix == ".json"][-1].read_text())
 
     async def name_price(self, price: str, model: bytes = MODEL) -> None:
-        await self.user.tab.get_by_label("Lowest reward that you accept").fill(price)
+        await self.user.tab.get_by_label("Your price: the lowest reward that you accept, in ETH").fill(price)
         await self.user.submit(model)
 
     async def fetch_outcome(self, index: int) -> tuple[SubmissionStatus, Outcome]:
@@ -136,15 +141,28 @@ async def test_author_of_an_adapter_is_sent_to_the_command_line_before_paying(sc
     assert (await scene.client.reader.market.fetch_project(PROJECT)).submission_count == 1  # the baseline
 
 
-async def test_model_that_fits_in_the_scores_gets_no_bond_until_that_is_accepted(market, anvil, tmp_path):
-    async with open_scene(market, anvil, tmp_path, LINE_TERMS, artefacts=build_artefacts()) as scene:
-        await scene.user.submit(build_model(0.5))
+async def test_state_dict_of_the_owners_class_is_converted_and_its_small_size_must_be_accepted(market, anvil, tmp_path):
+    module = torch.nn.Sequential(torch.nn.Linear(1, 2), torch.nn.BatchNorm1d(2), torch.nn.Linear(2, 1)).eval()
+    module[0].requires_grad_(False)
+    module[2].register_buffer("scale", torch.tensor(2.0))
+    artefacts = create_artefacts(module)
+    state = {name: tensor.numpy() for name, tensor in module.state_dict().items()}
+    state["2.weight"] = state["2.weight"] + 1
+    async with open_scene(market, anvil, tmp_path, LINE_TERMS, artefacts=artefacts) as scene:
+        await scene.user.submit(save(state | {"0.weight": state["0.weight"] + 1}))
+        await scene.user.finish(result="0.weight differs from the project's, which contributors cannot change")
+        await scene.user.submit(save(state))
         await scene.user.is_told("could leak it through the public scores")
         await scene.user.confirm("Cancel")
         assert not await market.reader.fetch_indexes_of(PROJECT, scene.client.address)
 
-        await scene.user.submit(build_model(0.5))
+        await scene.user.submit(save(state))
         await scene.user.finish("Accept model-fits-in-scores", "Pay the bond", "Offer the entry", result="is offered")
+        ticket = scene.read_ticket()
+        file = await market.artefacts.fetch(ticket.parameters_cid, max_bytes=1 << 20)
+        architecture = artefacts.spec.fixed_architecture
+        expected = load(encode_state(state, architecture, artefacts.base, {}))
+        np.testing.assert_equal(parse_trained(architecture, open_model(file, ticket.seal.key)), expected)
 
 
 async def test_sealed_model_misses_below_its_price_and_becomes_public_only_when_it_wins(
@@ -154,9 +172,15 @@ async def test_sealed_model_misses_below_its_price_and_becomes_public_only_when_
         user, site = scene.user, scene.user.site
         await user.inspect("Below your price, worse, invalid, or not offered in time loses 0.05 ETH")
         await scene.name_price("2.5")
-        await user.finish(result="Your price is above the highest reward, 2 ETH")
+        await user.finish(result="Even a perfect model earns at most 2 ETH now")
+        await scene.name_price("0.15")
+        await user.confirm("Pay the bond")
+        await user.is_told("Your price 0.15 ETH")
+        await user.confirm("Cancel")
         await scene.name_price("1.5")
-        await user.finish("Pay the bond", "Offer the entry", result="Submission 1 is offered")
+        await user.finish("Offer the entry", result="Submission 1 is offered")
+        await scene.name_price("1.2")
+        await user.finish(result="offered already, so it keeps its price of 1.5 ETH")
         ticket = scene.read_ticket()
         file = await market.artefacts.fetch(ticket.parameters_cid, max_bytes=2 * len(MODEL))
         operator = derive_operator_key(OPERATOR_KEYS[0].ecdsa.reveal())
@@ -166,7 +190,15 @@ async def test_sealed_model_misses_below_its_price_and_becomes_public_only_when_
             await market.artefacts.fetch(compute_cid(MODEL), max_bytes=len(MODEL))
 
         await market.certify(IMPROVED)
-        await site.wait_for("/projects/1/submissions/1", "below its price of 1.5 ETH")
+        reason = "below your price: it earns at most 1 ETH, and the lowest reward that you accept is 1.5 ETH"
+        await site.wait_for("/projects/1/submissions/1", reason)
+        for path in ("/projects/1/submissions/1", f"/accounts/0x{scene.client.address.hex()}"):
+            await user.open(path)
+            await user.inspect(reason)
+            assert not re.search("(?i)not improve|owner pays|revealed", await user.tab.inner_text("main"))
+        await user.open("/projects/1/leaderboard")
+        await user.inspect("below its price")
+        await user.open("/projects/1/enter")
         assert (await site.ask("/projects/1/submissions/1/model.safetensors"))[0] == 404
 
         await scene.name_price("1")
@@ -190,14 +222,44 @@ async def test_sealed_model_misses_below_its_price_and_becomes_public_only_when_
         await user.open("/projects/1/enter")
         await scene.name_price("0")
         await user.finish(result="This model is already the champion")
+        await market.win_sealed(PROJECT, OTHER_MODEL)
+        await site.wait_for("/v1/projects/1", '"champion_index":3')
+        await scene.name_price("0", save(load(MODEL), {"saved": "again"}))
+        await user.finish(result="This model was the champion as submission 2")
 
 
-async def test_dialog_that_is_closed_while_the_bond_is_paid_returns_for_the_offer(scene: Scene) -> None:
+async def test_overtaken_offer_names_the_winner_and_a_price_above_the_remainder_is_refused(market, anvil, tmp_path):
+    terms = replace(LINEAR, reward_rule=RewardRule.CAPPED, pool=LINEAR.max_reward)
+    async with open_scene(market, anvil, tmp_path, terms, width=375) as scene:
+        user = scene.user
+        rival = await market.commit_and_offer(PROJECT, OTHER_MODEL)
+        await scene.name_price("1.5")
+        await user.finish("Pay the bond", "Offer the entry", result="Submission 2 is offered")
+        await user.site.wait_for("/projects/1/submissions", ">offered</span>")
+        await market.certify(IMPROVED)
+        await market.contributor_market.publish_key(PROJECT, rival.index, rival.key)
+        await market.owner_market.advance(PROJECT, 1)
+        reason = "Submission 1 won first, so only 1 ETH of the reward is left, which is below your price of 1.5 ETH"
+        await user.site.wait_for("/projects/1/submissions/2", reason)
+        for path in ("/projects/1/submissions/2", f"/accounts/0x{scene.client.address.hex()}"):
+            await user.open(path)
+            await user.inspect(reason)
+        await user.open("/projects/1/enter")
+        await scene.name_price("1.5")
+        await user.finish(result="Even a perfect model earns at most 1 ETH now")
+
+
+async def test_closed_dialog_returns_for_the_offer_and_a_worse_model_gets_no_second_bond(scene: Scene) -> None:
     user = scene.user
     await user.submit(MODEL)
     async with user.wallet.signing:
         await user.finish("Pay the bond", result="Confirm the transaction in your wallet")
     await user.finish("Offer the entry", result="Submission 1 is offered")
+
+    await scene.market.certify(WORSE)
+    await user.submit(MODEL)
+    await user.finish(result="found this model clearly worse than the champion as submission 1")
+    assert len(user.wallet.sent) == 2
 
 
 @pytest.mark.slow
@@ -279,7 +341,7 @@ async def test_wrong_wallet_or_file_is_explained_and_nothing_is_paid(scene: Scen
     await user.finish("Pay the bond", result="The bond is already paid")
 
     await scene.market.rpc.call("anvil_setBalance", f"0x{wallet.account.hex()}", "0x0")
-    await user.submit(build_random_parameters(load_artefacts().architecture, seed=8))
+    await user.submit(OTHER_MODEL)
     await user.finish(result="Your account has 0 ETH, but needs 0.2 ETH plus the network fee")
     assert not wallet.sent
 
@@ -384,7 +446,7 @@ async def test_exhausted_pool_refunds_the_bond_and_accepts_no_new_one(
         await user.submit(MODEL)
         await user.finish(ACCEPT_PLAIN, "Pay the bond", result="waiting for its turn")
         await market.certify(IMPROVED)
-        await user.submit(build_random_parameters(load_artefacts().architecture, seed=8))
+        await user.submit(OTHER_MODEL)
         await user.finish(result="the pool cannot pay another reward")
         await user.open_todo("Cancel submission 2")
         await user.press("Get the bond back")

@@ -1,5 +1,6 @@
 """The browser and the command line must make the same bytes of an entry, and report the same errors."""
 
+import bz2
 import gzip
 import json
 import re
@@ -92,6 +93,7 @@ CELLS = [
     "０.５",
     "0,5",
     "1,234",
+    *("$77,618.76", "77 618,76", "(5)", "−5", "5 €", "5.6%", "$5 €", "1,23,456"),
 ]
 IDS = ["", "7", "99700", "099703.0", "9.9703e4", "99700.0", "__proto__"]
 
@@ -275,11 +277,30 @@ def test_both_readers_tell_ids_and_classes_apart_by_an_apostrophe(tmp_path: Path
 def test_browser_names_the_command_line_for_formats_that_only_it_reads(tmp_path: Path) -> None:
     both = Comparison("number", tmp_path)
     table = both.table[:SHORT]
-    files = [edit_cell(table, -1, text) for text in ("$5", "(5)", "1 000", "−5")]
-    files += [gzip.compress(files[0]), table.to_parquet()]
+    files = [bz2.compress(table.to_csv().encode()), table.to_parquet()]
     for file, result in zip(files, run_script(*map(both.build_short_call, files)), strict=True):
         assert "model" in convert(file, both.short, tmp_path)
         assert DEFERRED in result["error"]
+
+
+def test_both_readers_take_a_percentage_as_a_probability(tmp_path: Path) -> None:
+    both = Comparison("probability", tmp_path)
+    shares, percentages = (make_solution(ROWS, y=np.resize(y, ROWS)) for y in ([0.005, 0.25], ["0.5%", "25 %"]))
+    file = percentages.to_csv(index=False).encode()
+    [result] = run_script(["convert", both.served, both.sample, file.hex()])
+    assert result["model"] == convert(file, both.template, tmp_path)["model"]
+    assert result["model"] == convert_predictions(shares, both.template).hex()
+
+
+@pytest.mark.parametrize("kind", ["number", "class", "two classes"])
+def test_both_readers_find_the_predictions_in_a_workbook(kind: str, tmp_path: Path) -> None:
+    both, path = Comparison(kind, tmp_path), tmp_path / "predictions.xlsx"
+    with pd.ExcelWriter(path) as workbook:
+        pd.DataFrame({"notes": ["<R&D>"]}).to_excel(workbook, sheet_name="Notes")
+        both.table.to_excel(workbook, sheet_name="Entry", index=False, startrow=2, startcol=1)
+    [table] = run_script(["unpack", path.read_bytes().hex(), "id"])
+    [result] = run_script(["convert", both.served, both.sample, table])
+    assert result.get("model") == convert_predictions(path, both.template).hex(), result
 
 
 def test_leaderboard_with_too_many_or_unknown_rows_is_rejected(tmp_path: Path) -> None:

@@ -57,7 +57,7 @@ async def open_edited(
     async with serve_relayer(1) as relayer:
         relayer.responses["projects/1"] = Offer(True, True, False, encrypted_per_account=3)
         relayer.responses["relayer"] = replace(relayer.responses["relayer"], deadline_margin_seconds=margin)
-        relayer.responses["names"] = Names((), in_classes=(NAME,))
+        relayer.responses["names"] = Names((NAME,))
         async with open_site(folder, chain, store=store, public_relayer_urls=(relayer.url,)) as site:
             async with site.database.write() as connection:
                 await connection.execute(state.update().values(block_number=10, block_ms=1_000 * (DEADLINE - 86_400)))
@@ -132,11 +132,12 @@ async def test_link_to_a_class_on_models_shows_how_to_install(tmp_path: Path) ->
 
 
 @pytest.mark.parametrize("prize", [0, 10**18])
-async def test_name_that_is_not_unique_appears_only_in_a_class(prize: int, tmp_path: Path) -> None:
+async def test_chosen_name_appears_in_no_class(prize: int, tmp_path: Path) -> None:
     async with open_edited(tmp_path, events.ModelRegistered(1, NAME.account, ZERO32), prize=prize) as site:
-        await site.wait_for("/projects/1", "they use" if prize else "The result uses")  # the relayer has been read
+        await site.wait_for("/projects/1", "they use" if prize else "The result uses")
+        await site.wait_for(f"/accounts/0x{NAME.account.hex()}", "Ada O.")  # the relayer has been read
         for path in ("/projects/1/leaderboard", "/v1/projects/1/public-leaderboard"):
-            assert (b"Ada O." in await site.wait_for(path, NAME.account.hex())) == (not prize)
+            assert (b"Ada O." in await site.wait_for(path, NAME.account.hex())) == bool(prize)
 
 
 @pytest.mark.parametrize(

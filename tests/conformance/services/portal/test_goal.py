@@ -17,6 +17,7 @@ from tests.kit.portal.site import open_site
 from zarathustra.core import events
 from zarathustra.core.outcomes import Outcome
 from zarathustra.core.project import RewardRule
+from zarathustra.formats.score_scale import WRAPPER_HEADING
 from zarathustra.store.memory import MemoryStore
 
 OFFER = "loss 0.05000 → 0.02500 earns up to 0.104 ETH"
@@ -37,7 +38,9 @@ async def build_market(**scale):
     """Return a project with four halvings, a miss and a worse model."""
     chain, store = MarketChain(), MemoryStore()
     terms = {**REWARDS, "pool": 2 * ETH, "rounds": 32, "worse_tolerance": 100_000}
-    chain.mine(*with_losses(publish(1, evaluator_cid=await store.add(write_evaluator(**scale)), **terms), 0.8, 0.8))
+    own_test = f"def generate(rng, n): ...\n{WRAPPER_HEADING}\n".encode()
+    evaluator = await store.add(own_test + write_evaluator(**scale))
+    chain.mine(*with_losses(publish(1, evaluator_cid=evaluator, **terms), 0.8, 0.8))
     for index, loss in enumerate((0.4, 0.2, 0.1, 0.05), 1):
         chain.mine(
             *with_losses(
@@ -84,7 +87,7 @@ async def test_pages_apply_the_cap_with_withheld_rewards_and_warn_of_noise(tmp_p
 async def test_pages_api_and_spreadsheet_use_the_owners_unit(tmp_path):
     chain, store = await build_market()
     expected = {
-        "/": ["42% of the way to the goal of loss 0.001", "Next halving", "0.104 ETH"],  # ln 16 / 6.496
+        "/": ["42% of the way to the goal of loss 0.001", "Prize, up to", "Loss to beat"],  # ln 16 / 6.496
         "/projects/1": [OFFER, "42% of the way"],
         "/projects/1/brief.md": [OFFER, "| goal | loss 0.001000 |", "16 of 32 test batches"],
         "/projects/1/rules": ["at least 0.0006953", "by more than 0.00526"],  # about 1.4 % and 10.5 % of 0.05
@@ -148,6 +151,13 @@ async def test_phone_and_desktop_show_the_progress_and_who_set_each_record(tmp_p
             assert await list_violations(tab) + await list_errors(tab) == []
         assert await tab.locator("#money .scroll").evaluate("table => table.scrollWidth <= table.clientWidth")
         rows = await tab.locator("#money tbody tr").all_inner_texts()
+        assert re.match(r"Prize, up to\s+[\d.]+\sETH", await tab.inner_text("#figures"), re.IGNORECASE)
+        test = await tab.inner_text("#source")
+        assert ("def generate" in test, "ZARATHUSTRA_SCORE" in test) == (True, False)
+        await tab.get_by_role("searchbox").fill("what price?")
+        await tab.keyboard.press("Enter")
+        manual = tab.get_by_role("link", name="Search the manual")
+        assert await manual.get_attribute("href") == "/docs/search.html?q=what%20price%3F"
 
     for row, index, loss in zip(rows, (4, 3, 2, 1), ("0.05000", "0.1000", "0.2000", "0.4000"), strict=True):
         assert re.match(rf"0x0{index}0{index}\S+\s+12 Jan 1970, \S+ UTC\s+Weights of #{index}\s+{loss}\s+0.09", row)

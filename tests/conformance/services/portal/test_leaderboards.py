@@ -12,6 +12,7 @@ import numpy as np
 import pytest
 from safetensors.numpy import save
 
+from services.portal.projection.tables import state
 from tests.kit.chain.deployment import build_record
 from tests.kit.portal.browser import list_errors, list_violations, open_tab
 from tests.kit.portal.competition import PLAIN_EVALUATOR
@@ -65,15 +66,20 @@ class Scene:
         public["public_relayer_urls"] = (self.relayer.url,)
         return open_site(self.folder, self.chain, store=self.store, record=build_record(), **public)
 
-    def finish(self) -> None:
-        """Let Ada win with 0.7 and Bo claim 0.6, against a baseline of 0.5."""
+    def release(self) -> None:
+        """Let operators measure 0.5 for the baseline."""
         check = [events.SubmissionCommitted(1, 1, IDLE, ZERO32), events.CheckStarted(1, 1, ZERO32), open_task(1, 1)]
         released = [*settle(1, 1, Outcome.NOT_IMPROVED, 500_000), events.HoldoutReleased(1, ZERO32, DEADLINE, DAY)]
+        self.chain.mine(check, released)
+
+    def finish(self) -> None:
+        """Let Ada win with 0.7 and Bo claim 0.6, against a baseline of 0.5."""
+        self.release()
         claimed = [events.ClaimMade(1, 1, BO, ZERO32, 100_000), events.ClaimMade(1, 2, ADA, ZERO32, 199_900)]
         entered = [events.SubmissionCommitted(1, 2, ADA, ZERO32), events.ClaimEntered(1, 2, 2), open_task(1, 2)]
         won: Facts = [events.ModelImproved(1, 2, 1), events.RewardPaid(1, 2, ADA, 2 * ETH)]
         ended = events.ClaimEnded(1, 2, ADA, outcome=Outcome.IMPROVED, is_winner=True, lost=0)
-        self.chain.mine(check, released, claimed, entered, [*settle(1, 2, Outcome.IMPROVED, 700_000), *won], [ended])
+        self.chain.mine(claimed, entered, [*settle(1, 2, Outcome.IMPROVED, 700_000), *won], [ended])
         rows = (
             build_ranking_row(OUTSIDER, 990_000, Evidence.VERIFIED),
             build_ranking_row(ADA, 100_000, Evidence.CHECKED, sign_code(KEYS[0], 1, CODE)),
@@ -86,7 +92,7 @@ class Scene:
 
 
 @pytest.fixture
-async def scene(tmp_path: Path) -> AsyncIterator[Scene]:
+async def scene(tmp_path: Path, request: pytest.FixtureRequest) -> AsyncIterator[Scene]:
     chain, store = MarketChain(), MemoryStore()
     archive = build_archive([("train.csv", "id;<b>note\n1;é\n".encode()), ("audio/1.wav", bytes(2_000))])
     links = (DataLink("https://data.example/big.zip", "ab" * 32),)
@@ -103,7 +109,7 @@ async def scene(tmp_path: Path) -> AsyncIterator[Scene]:
         for name, one in (files | {"architecture": open_architecture(scale=1)}).items()
     }
     terms |= {"reward_rule": RewardRule.LINEAR, "max_reward": 2 * ETH, "pool": 2 * ETH, "bond": ETH // 10}
-    chain.mine(*publish(**terms, min_gain=1, reward_rate=ETH // 50_000, tolerance=0))
+    chain.mine(*publish(**terms, min_gain=getattr(request, "param", 1), reward_rate=ETH // 50_000, tolerance=0))
     chain.mine([events.CompetitionOpened(1, bytes([1]) * 32, DEADLINE, DEADLINE + 3_600)])
     chain.mine([events.GuaranteeOffered(1, ETH, DEADLINE - 29 * DAY, DEADLINE + 7 * DAY)])
     chain.mine([events.ModelRegistered(1, author, ZERO32) for author in (ADA, BO, CY, DI, IDLE)])
@@ -141,11 +147,11 @@ async def test_public_leaderboard_is_ranked_again_and_shows_only_signed_names(sc
         page = await read(site, PAGE, "Ada", "This leaderboard does not decide the result", "RMSE", "files</small>")
         first, second = sorted((ADA, CY))
         names = {ADA: "Ada", CY: "Cy"}
-        tied = [f"2 {names[one]} 0.40 3 1" for one in (first, second)]
-        rest = ["Baseline on the same rows 0.52 – –", "4 0.60 3 1", "– – 1"]
-        assert list_rows(page) == ["1 Bo 0.300 3 1", *tied, *rest]
+        tied = [f"2 {names[one]} 0.40 +0.12 2 ETH 3 1" for one in (first, second)]
+        rest = ["Baseline on the same rows 0.52 – – – –", "4 0.60 −0.08 none 3 1", "– – – – 1"]
+        assert list_rows(page) == ["1 Bo 0.300 +0.22 2 ETH 3 1", *tied, *rest]
         assert list_rows(await read(site, f"{PAGE}?after=3")) == rest
-        assert list_rows(await read(site, f"{PAGE}?limit=3")) == ["1 Bo 0.300 3 1", *tied]
+        assert list_rows(await read(site, f"{PAGE}?limit=3")) == ["1 Bo 0.300 +0.22 2 ETH 3 1", *tied]
         listed = json.loads((await site.ask("/v1/projects/1/public-leaderboard?limit=1"))[2])
         assert (listed["items"][0]["name"], listed["items"][0]["score"], listed["next"]) == ("Bo", -300_000, "1")
         account = await read(site, f"/accounts/0x{BO.hex()}")
@@ -170,6 +176,39 @@ async def test_relayer_cannot_change_the_winner_the_entrants_or_a_score_on_chain
     assert [row["is_winner"] for row in rows] == [True, False, False, False, False]
     assert list_rows(page)[3].startswith("Baseline")
     assert "Impostor" not in page
+
+
+@pytest.mark.parametrize("scene", [7_100], indirect=True)
+async def test_entrant_sees_an_estimate_before_the_deadline_and_the_reason_afterwards(scene: Scene) -> None:
+    rows = (build_board_row(ADA, -510_000), build_board_row(BO, -516_000))
+    scene.relayer.responses[BOARD] = Board(1_024, False, rows, Baseline(-520_000, 1_000))
+    scene.relayer.responses["projects/1"] = replace(scene.relayer.responses["projects/1"], has_leaderboard=True)
+    async with scene.open() as site, open_tab(viewport={"width": 390, "height": 900}) as tab:
+
+        async def look(path: str, text: str) -> str:
+            await site.wait_for(path, text)
+            await tab.goto(site.url + path)
+            await tab.screenshot(path=scene.folder / f"{len([*scene.folder.glob('*.png')])}.png", full_page=True)
+            assert await tab.evaluate("document.documentElement.scrollWidth") <= 390, path
+            return " ".join((await tab.inner_text("main")).split())
+
+        board = await look(PAGE, "A win needs a gain of 0.0071")
+        assert re.search(r"0\.510 \+0\.010 1\.2 ETH .* 0\.516 \+0\.004 none", board), board
+        assert "rounded to steps of 0.001" in board
+        assert "it wins about 1.2 ETH" in await look(ENTRIES, "If this gain holds")
+        assert "0.4929" not in await look("/projects/1", "Gain to win")  # the score to beat on the hidden rows
+
+        published = len(scene.chain.records)
+        scene.release()
+        site.publish(scene.chain.records[published:])
+        scene.relayer.responses[RANKING] = Ranking(0, True, (build_ranking_row(ADA, 504_200, Evidence.CHECKED),))
+        async with site.database.write() as connection:
+            await connection.execute(state.update().values(block_number=99, block_ms=1_000 * (DEADLINE + 9 * DAY)))
+        reason = "scored better than the baseline by 0.0042 in RMSE, but a win needs 0.0071"
+        for path in ("/projects/1", "/projects/1/rules", PAGE, ENTRIES):
+            page = await look(path, f"Nobody won. The best entry {reason}")
+            assert not re.search("shown to beat|without a claim", page)
+        assert f"best entry: It {reason}" in page
 
 
 async def test_exports_have_scores_in_the_metrics_unit(scene: Scene) -> None:
@@ -305,4 +344,4 @@ async def test_public_leaderboard_invents_neither_digits_nor_a_count_of_uploads(
         await tab.goto(site.url + PAGE)
         for account, cells in {ADA: ["0.0025", "3"], BO: ["0.29", "3"], CY: ["–", "–"]}.items():
             row = tab.locator(f'tr[data-entrant="0x{account.hex()}"] td.number')
-            assert (await row.all_inner_texts())[:2] == cells
+            assert (await row.all_inner_texts())[0:4:3] == cells

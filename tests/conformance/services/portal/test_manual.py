@@ -30,6 +30,10 @@ ANSWERS = {
     "can I use a GPU": "guides/contribute.html#3-train",
     "why was my model rejected": "guides/contribute.html#why-submit-stops",
     "how much does it cost to submit": "guides/contribute.html#outcomes",
+    "what price should I ask": "guides/contribute.html#your-price",
+    "how do I get my money out": "guides/contribute.html#6-withdraw",
+    "how long does a verdict take": "guides/contribute.html#how-long-a-verdict-takes",
+    "can I use TensorFlow or JAX": "guides/model-formats.html#tensorflow-keras-and-jax",
 }
 
 

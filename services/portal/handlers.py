@@ -1,5 +1,6 @@
 """The routes of all HTML pages and their static files."""
 
+from dataclasses import replace
 from functools import partial
 from typing import Final
 
@@ -16,6 +17,7 @@ from services.portal.pages.pay import find_pay, state_prize_in_gains
 from services.portal.pages.render import STATIC, Renderer, build_static_url, read_static
 from services.portal.pages.server import PageServer
 from services.portal.pages.wallet import WalletPages
+from services.portal.projection.competitions import PLAIN_OBSTACLES
 from services.portal.projection.database import Database
 from services.portal.relayers import Relayers
 from services.portal.schemas import Project
@@ -100,6 +102,8 @@ async def on_static(request: web.Request) -> web.Response:
 
 
 def _adjust(relayers: Relayers, project: Project) -> Project:
-    """Return a project with the deadline and the prize rule that all of its pages show."""
+    """Return a project with the deadline, the state and the prize rule that all of its pages show."""
     project = relayers.apply_deadline_margin(project)
+    if project.competition and not project.is_class and relayers.needs_only_a_browser(project):
+        project = replace(project, obstacle=PLAIN_OBSTACLES.get(project.competition.phase, project.obstacle))
     return state_prize_in_gains(project) if relayers.has_board(project.project_id) else project

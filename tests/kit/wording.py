@@ -17,5 +17,5 @@ def find_chain_words(text: str) -> list[str]:
 
 def find_jargon(text: str) -> list[str]:
     """Return each phrase that an entrant with only a CSV file does not need, including shell commands."""
-    words = "bond|gas|escrow|reveal|claim|claimant|hash|hashe|CID|relayer|chain|zarathustra [a-z]+|pip install"
+    words = "bond|gas|escrow|claim(?:ant|ed|ing)?|hash(?:es)?|CID|relayer|chain|zarathustra [a-z]+|pip install"
     return re.findall(rf"(?i).{{0,40}}(?<![/-])\b(?:{words})s?\b.{{0,40}}", " ".join(text.split()))

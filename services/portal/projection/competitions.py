@@ -29,6 +29,12 @@ OBSTACLES: Final[Mapping[str, str]] = {
     Phase.VERIFICATION.name: "registration has closed, and the best claim is being verified",
     Phase.WON.name: "the competition has been won",
 }
+# For entrants who only upload a file, and leave claims to relayers.
+PLAIN_OBSTACLES: Final[Mapping[str, str]] = {
+    Phase.CLAIMS.name: "registration has closed, and entries are being scored",
+    Phase.TURN.name: "registration has closed, and the best entry is being verified",
+    Phase.VERIFICATION.name: "registration has closed, and the best entry is being verified",
+}
 ENDINGS: Final[Mapping[Ending, str]] = {
     Ending.NO_ENTRIES: "the competition ended without a winner, because nobody registered an entry",
     Ending.NO_TRUE_CLAIM: "the competition ended without a winner, because no entry was verified to earn the prize",

@@ -50,7 +50,7 @@ async function fetchOnce(url, { signal, ...options }) {
 
 // A proxy's error page gives no reason `why`.
 function describeFailure(host, status, why) {
-  if (status === 429) return `The server ${host} is busy. Try again in a few minutes.`;
+  if (status === 429 && !why) return `The server ${host} is busy. Try again in a few minutes.`;
   if (status >= 500) return `The server ${host} is unavailable at the moment${why && ` (${why})`}. Try again in a few minutes.`;
   return `${host} refused the request${why ? `: ${why}` : ` without a reason (HTTP ${status})`}`;
 }

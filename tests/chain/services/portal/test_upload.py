@@ -126,6 +126,7 @@ async def test_visitor_drops_a_file_sees_its_place_and_is_paid_without_coming_ba
         for tab in ("", f"/entries/0x{account.hex()}", f"/submissions/{winner}", "/leaderboard"):
             await visitor.open(f"/projects/1{tab}")
             await visitor.sees(f"The prize was sent to the wallet 0x{WALLET.hex()}")
+            assert "submissions" in tab or find_jargon(await visitor.tab.inner_text("main")) == [], tab
         await visitor.inspect("Ada O'Neil")
         transaction = await visitor.tab.locator(".payment code").last.text_content()
         assert WALLET.hex() in str((await market.rpc.call("eth_getTransactionReceipt", transaction))["logs"])

@@ -148,7 +148,7 @@ x-demo-gateway: &demo-gateway
   PUBLIC_LISTEN: "0.0.0.0:9108"
   PEER_NETWORKS: &private 10.0.0.0/8,172.16.0.0/12,192.168.0.0/16,100.64.0.0/10,fc00::/7 # Docker's networks
 x-demo-performer: &demo-performer
-  FORMATS: evaluator/2,evaluator/3,evaluator/4,evaluator/5,evaluator/6,evaluator/7,evaluator/8,evaluator/9,evaluator/10,evaluator/11,evaluator/12,float32,architecture/2,architecture/3,architecture/4,architecture/5,architecture/6,evaluator/13
+  FORMATS: evaluator/2,evaluator/3,evaluator/4,evaluator/5,evaluator/6,evaluator/7,evaluator/8,evaluator/9,evaluator/10,evaluator/11,evaluator/12,float32,architecture/2,architecture/3,architecture/4,architecture/5,architecture/6,evaluator/13,evaluator/14
   KEEPER_KEY_FILE: /run/operator/development-keeper.json
   KEEPER_KEY_PASSWORD_FILE: /run/operator/development-password
   KEEPER_SWEEP_BLOCKS: "5"

@@ -147,10 +147,16 @@ def _describe_unclaimed(snapshot: Snapshot, model: Model) -> tuple[EntryState, s
 
 def _describe_loss(snapshot: Snapshot, model: Model) -> tuple[EntryState, str] | None:
     if model.gain is not None and model.gain < snapshot.params.min_gain:
-        return EntryState.LOST, "the entry does not beat the baseline" + (" by the margin" if model.gain > 0 else "")
+        return EntryState.LOST, _describe_small_gain(model.gain)
     if model.gain is not None and model.gain < model.min_gain:
         stated = "its author" if model.is_private else f"the {model.min_gain}"
         return EntryState.DECLINED, f"the entry gains less than {stated} claimed"
     if snapshot.phase not in ACCEPTING:
         return EntryState.LOST, "claims closed without a claim by this relayer for the entry"
     return None
+
+
+def _describe_small_gain(gain: int) -> str:
+    if gain == 0:  # a rule against luck certifies this for an entry that fails it
+        return "the entry does not beat the baseline by more than luck can"
+    return "the entry does not beat the baseline" + (" by the margin" if gain > 0 else "")

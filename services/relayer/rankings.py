@@ -103,7 +103,7 @@ class Rankings:
         results = [Result(account) for account in self._tables.entrants.list_accounts(project_id)]
         for model in self._models.list_for_ranking(project_id):
             if with_private or not model.is_private:
-                results.append(Result(model.account, model.score, Evidence.CHECKED))
+                results.append(Result(model.account, model.score, Evidence.CHECKED, model.gain))
         if snapshot.has_prize:  # in a class, the ranking is the result, so only checked scores count
             reports = self._tables.results.list_reports(project_id)
             results += [Result(account, score, Evidence.SELF_REPORTED) for account, score in reports]
@@ -121,7 +121,8 @@ class Rankings:
             submission = await self._chain.fetch_ranked(snapshot, index)
             is_overturned = submission.outcome is Outcome.IMPROVED and index != snapshot.project.champion_index
             if submission.outcome in SCORED and not is_overturned:
-                results.append(Result(submission.contributor, submission.challenger_score, Evidence.VERIFIED))
+                score, gain = submission.challenger_score, submission.gain_lower_bound
+                results.append(Result(submission.contributor, score, Evidence.VERIFIED, gain))
         return results
 
 

@@ -1,4 +1,4 @@
-"""The attacker of `benchmarks.competitions.luck`, which registers variations of a model and claims with the best.
+"""The attacker of a margin against luck, which registers variations of a model and claims with the best.
 
 It shares no code with the product's estimate of luck. Outputs are a number, the second class's logit, or the logits of
 more classes. With several targets, there is a number or a logit for each.

@@ -10,7 +10,7 @@ import pytest
 from tests.kit.bases import TEMPLATE, write_tiny_base
 from tests.kit.scoring.artefacts import PYTHON_EVALUATOR
 from tests.kit.scoring.goal_projects import ARCHITECTURE, BASE, goal_evaluator, goal_weights
-from tests.kit.scoring.holdout import TRAINING_FILE, holdout_evaluator, mean_evaluator
+from tests.kit.scoring.holdout import TRAINING_FILE, holdout_evaluator, luck_rule_evaluator, mean_evaluator
 from tests.kit.scoring.packed_projects import packed_data, packed_request, wrap_archive
 from tests.kit.simnet import evaluator
 from tests.kit.simnet.accounts import OWNER_KEY
@@ -31,7 +31,7 @@ from zarathustra.formats.evaluators.holdout import BLOCKS, find_holdout
 from zarathustra.formats.language_model import ARCHITECTURE_6, MASK, TOKENS, PinnedModel, encode_language_architecture
 from zarathustra.formats.packages.contents import Manifest, write_packages
 from zarathustra.formats.tokenizer_settings import TokenizerSettings
-from zarathustra.formats.versions import EVALUATOR_12, EVALUATOR_13
+from zarathustra.formats.versions import EVALUATOR_12, EVALUATOR_13, EVALUATOR_14
 from zarathustra.operator.assessment import Assessor, Evaluate
 from zarathustra.scoring.language.text import TextCodec
 from zarathustra.sdk.bases import pin_base, prepare_base
@@ -151,6 +151,15 @@ async def test_format_for_language_models_is_certified_only_once_it_is_enabled(
     await net.open_client(OWNER_KEY).writer.add(data)
     expected = (Outcome.NOT_IMPROVED, {Code.VALID}) if is_enabled else (Outcome.EXPIRED, set())
     assert await settle_baseline(net, raw, **files) == expected
+
+
+@pytest.mark.parametrize("is_enabled", [False, True])
+async def test_rule_against_luck_is_certified_only_once_it_is_enabled(net: Simnet, is_enabled: bool) -> None:
+    for operator in net.operators:
+        formats = (EVALUATOR_14,) if is_enabled else (EVALUATOR_13,)
+        net.add(f"performer-{operator.number}", build_performer(operator, formats=formats))
+    expected = (Outcome.NOT_IMPROVED, {Code.VALID}) if is_enabled else (Outcome.EXPIRED, set())
+    assert await settle_baseline(net, luck_rule_evaluator()) == expected
 
 
 @pytest.mark.usefixtures("hidden_is_new")

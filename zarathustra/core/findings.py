@@ -296,6 +296,12 @@ class Rule(StrEnum):
         Reason.BAD_TERMS,
         "The margin against luck is so large that no part of the prize can be guaranteed.",
     )
+    LARGE_MARGIN = (
+        "large-margin",
+        Level.OBJECTION,
+        Reason.BAD_TERMS,
+        "On a split by time that is open to everyone, the prize needs more than a tenth of the baseline's loss.",
+    )
     UNPROVEN_GAIN = (
         "unproven-gain",
         Level.WARNING,

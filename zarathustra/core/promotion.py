@@ -23,6 +23,9 @@ from zarathustra.core.types import (
 )
 
 if TYPE_CHECKING:
+    from numpy import float64
+    from numpy.typing import NDArray
+
     from zarathustra.core.statistics.bets import Losses
 
 MIN_ROUNDS = 16  # with fewer, the mean is far from normal and the standard deviation is unreliable
@@ -48,6 +51,7 @@ class ModelRun:
     - `largest_loss` bounds the loss of any sample.
     - `largest_difference` caps the difference between two models on one sample, or is 0 for no cap.
     - `is_jackknife` means that the scores are jackknife pseudo-values of the blocks of a hidden test set.
+    - `rows` has each hidden row's target and outputs, for a competition with one of `scoring.luck_rules`.
     """
 
     scores: tuple[Micro, ...]
@@ -57,6 +61,7 @@ class ModelRun:
     largest_difference: int = 0
     is_jackknife: bool = False
     checksum: int = 0
+    rows: "NDArray[float64] | None" = None
 
     def __post_init__(self) -> None:
         validate_range("quantum", self.quantum, 0, MAX_SCORE_MICRO)
@@ -153,7 +158,6 @@ def compute_gain(
     k: int,
     alpha_ppm: Ppm,
     level: Decimal | None = None,
-    is_plain: bool = False,
     is_worst_half: bool = False,
 ) -> Gain:
     """Return the one-sided lower confidence bound of the gain, challenger − champion.
@@ -163,7 +167,7 @@ def compute_gain(
     probability of any false promotion in the project is at most α.
 
     If per-sample losses exist, a positive bound must pass two tests: Student's t-test on the rounds, and the betting
-    test on the samples. On a hidden test set, the result is `compute_holdout_gain`, regardless of k and α.
+    test on the samples. On a hidden test set, the result is the jackknife bound, regardless of k and α.
 
     `is_worst_half` selects the rule of a project with a goal instead, which has no significance level.
     """
@@ -171,7 +175,7 @@ def compute_gain(
         bound = compute_certified_bound(champion.scores, challenger.scores)
         return Gain(bound, bound, is_approximate=True, is_worst_half=True)
     if champion.is_jackknife:
-        return compute_holdout_gain(champion.scores, challenger.scores, is_plain=is_plain)
+        return compute_holdout_gain(champion.scores, challenger.scores, is_plain=False)
     level = level or _compute_level(k, alpha_ppm)
     bound = _compute_student_bound(champion.scores, challenger.scores, level, champion.quantum)
     if champion.losses is None and challenger.losses is None:

@@ -9,7 +9,7 @@ from zarathustra.core.errors import Invalid
 from zarathustra.core.types import Cid
 from zarathustra.formats.architecture import MODULE_FORMATS, Architecture, parse_architecture
 from zarathustra.formats.evaluators.evaluator import Evaluator, parse_evaluator  # noqa: TID251
-from zarathustra.formats.evaluators.holdout import Holdout, find_holdout  # noqa: TID251
+from zarathustra.formats.evaluators.holdout import Holdout, LuckRule, find_holdout  # noqa: TID251
 from zarathustra.formats.language_model import PinnedModel, find_pinned_model
 from zarathustra.formats.limits import MAX_ARCHITECTURE_BYTES
 from zarathustra.formats.measures import Measure, build_measure, describe_evaluator
@@ -71,6 +71,11 @@ class ProjectSpec:
     def has_plain_gain(self) -> bool:
         """Whether this is a competition in which every improvement counts, without a margin for luck."""
         return self.holdout is not None and self.holdout.is_plain_gain
+
+    @property
+    def luck_rule(self) -> LuckRule | None:
+        """A competition's rule against luck, or None if it has only a margin or a proven gain."""
+        return self.holdout.luck_rule if self.holdout else None
 
     @cached_property
     def has_open_architecture(self) -> bool:

@@ -14,6 +14,7 @@ class Result(NamedTuple):
     account: Address
     score: Micro | None = None
     evidence: Evidence = Evidence.NONE
+    gain: Micro | None = None  # as operators would certify it
 
 
 @dataclass(frozen=True)
@@ -71,6 +72,7 @@ def rank_results(
             score=one.score,
             evidence=one.evidence,
             is_winner=one.account == winner,
+            gain=one.gain,
             public_place=public.get(one.account),
             move=public[one.account] - place if one.account in public and one.score is not None else None,
         )
@@ -94,6 +96,7 @@ def assign_places(keys: Sequence[object]) -> list[int]:
     return places
 
 
-def _rank_credibility(result: Result) -> tuple[bool, bool, int, bool]:
+def _rank_credibility(result: Result) -> tuple[bool, bool, int, int, bool]:
     is_trusted = result.evidence in (Evidence.VERIFIED, Evidence.CHECKED)
-    return is_trusted, result.score is not None, result.score or 0, result.evidence is Evidence.VERIFIED
+    paid_gain = max(result.gain or 0, 0)  # a rule against luck can prefer the entry with the lower score
+    return is_trusted, result.score is not None, paid_gain, result.score or 0, result.evidence is Evidence.VERIFIED

@@ -15,14 +15,14 @@ import numpy as np
 
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.outcomes import Code
-from zarathustra.core.promotion import FAILED_ROUND, ModelRun, compute_gain
+from zarathustra.core.promotion import FAILED_ROUND, Gain, ModelRun, compute_gain
 from zarathustra.core.reasons import Reason
 from zarathustra.formats.engines import FLOAT32
-from zarathustra.formats.evaluators.holdout import find_holdout, has_plain_gain  # noqa: TID251
+from zarathustra.formats.evaluators.holdout import find_holdout  # noqa: TID251
 from zarathustra.formats.opt_in import list_used_formats, require_known_format
 from zarathustra.formats.python_evaluator import is_python  # noqa: TID251
 from zarathustra.formats.versions import find_level, has_goal
-from zarathustra.scoring.holdout import validate_baseline
+from zarathustra.scoring.holdout import compare_on_test_set, validate_baseline
 from zarathustra.scoring.jobs import ScoringJob
 from zarathustra.scoring.provenance import digest_losses
 from zarathustra.telemetry.status_line import expect_passes
@@ -63,18 +63,18 @@ async def evaluate(score: Score, request: EvaluateRequest, engine: str) -> Evalu
         return EvaluateResult(Code.INVALID, error.reason, scores, (), engine=engine, detail=detail)
 
     champion = tie_failed_rounds(champion, challenger)
-    gain = await asyncio.to_thread(
-        compute_gain,
-        champion,
-        challenger,
-        k=request.k,
-        alpha_ppm=request.alpha_ppm,
-        level=find_level(request.evaluator),
-        is_plain=has_plain_gain(request.evaluator),
-        is_worst_half=has_goal(request.evaluator),
-    )
+    gain = await asyncio.to_thread(_compare, request, champion, challenger)
     digest = digest_losses((champion, challenger))
     return EvaluateResult(Code.VALID, None, champion.scores, challenger.scores, gain, engine, losses_digest=digest)
+
+
+def _compare(request: EvaluateRequest, champion: ModelRun, challenger: ModelRun) -> Gain:
+    if champion.is_jackknife and (holdout := find_holdout(request.evaluator)):
+        return compare_on_test_set(holdout, champion, challenger, registered=request.entries)
+    level, is_worst_half = find_level(request.evaluator), has_goal(request.evaluator)
+    return compute_gain(
+        champion, challenger, k=request.k, alpha_ppm=request.alpha_ppm, level=level, is_worst_half=is_worst_half
+    )
 
 
 def build_jobs(request: EvaluateRequest) -> tuple[ScoringJob, ScoringJob]:

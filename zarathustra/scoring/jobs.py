@@ -15,6 +15,7 @@ response 1 u8 | quantum, largest loss, largest difference, u64 each | is jackkni
          is extended u8 | has a goal u8 | handles non-finite u8       the parent must run the Python evaluator
          3 u8 | engine, ASCII
          4 u8 | measurements, f64                                     a slice of a hidden test set
+         5 u8 | rows u32 | columns u32 | rows × columns f64 | a response 1      scores with `ModelRun.rows`
 greeting {"engine": "engine name", "float32": "name of the float32 engine"}  or  {"message": "the cause"}
 """
 
@@ -23,6 +24,7 @@ from collections.abc import Callable, Sequence
 from dataclasses import astuple, dataclass, replace
 
 import numpy as np
+from numpy.typing import NDArray
 
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.promotion import FAILED_ROUND, MAX_LOSSES, ModelRun
@@ -39,7 +41,9 @@ SLICE_HEADER = struct.Struct("<BHH")
 PART_HEADER = struct.Struct("<BI")
 RUN_HEADER = struct.Struct("<BQQQ?QH")
 INTEGER = np.dtype("<i8")
-RUN, REFUSAL, PYTHON, ENGINE, MEASURED = 1, 0, 2, 3, 4
+FLOAT = np.dtype("<f8")
+ROWS_HEADER = struct.Struct("<BII")
+RUN, REFUSAL, PYTHON, ENGINE, MEASURED, ROWS = 1, 0, 2, 3, 4, 5
 PYTHON_ANSWER = struct.Struct("<BId?Id????")
 MAX_ENGINE_ANSWER_BYTES = 64
 MAX_ENGINE_LENGTH = 200  # shares the report's 4 KiB with the round scores
@@ -137,7 +141,8 @@ def encode_run(run: ModelRun) -> bytes:
     losses = b"" if run.losses is None else run.losses.astype(INTEGER).tobytes()
     limits = run.quantum, run.largest_loss, run.largest_difference
     header = RUN_HEADER.pack(RUN, *limits, run.is_jackknife, run.checksum, len(run.scores))
-    return header + np.array(run.scores, INTEGER).tobytes() + losses
+    rows = b"" if run.rows is None else ROWS_HEADER.pack(ROWS, *run.rows.shape) + run.rows.astype(FLOAT).tobytes()
+    return rows + header + np.array(run.scores, INTEGER).tobytes() + losses
 
 
 def encode_error_response(reason: Reason) -> bytes:
@@ -171,7 +176,7 @@ def parse_evaluator_settings(body: bytes) -> PythonEvaluator | None:
 
 def max_response_bytes(rounds: int) -> int:
     """Return the maximum size of a worker's response to a scoring job."""
-    return RUN_HEADER.size + INTEGER.itemsize * (rounds + MAX_LOSSES)
+    return ROWS_HEADER.size + RUN_HEADER.size + INTEGER.itemsize * (rounds + MAX_LOSSES)
 
 
 def max_slice_bytes(count: int, rounds: int) -> int:
@@ -206,6 +211,7 @@ def parse_slices(bodies: Sequence[bytes], rounds: int, *, may_skip: bool = False
 def parse_run(body: bytes, *, may_skip: bool = False) -> ModelRun:
     """Parse a worker's scoring response. Raises Invalid with the worker's reason, or CRASH if it is malformed."""
     raise_if_error_response(body)
+    rows, body = _split_rows(body)
     integers, rest = divmod(len(body) - RUN_HEADER.size, INTEGER.itemsize)
     if body[:1] != bytes([RUN]) or integers < 0 or rest:
         raise Invalid(Reason.CRASH, "the worker's answer is malformed")
@@ -218,9 +224,20 @@ def parse_run(body: bytes, *, may_skip: bool = False) -> ModelRun:
     if FAILED_ROUND in scores and not may_skip:
         raise Invalid(Reason.CRASH, "the worker skipped a round")
     try:
-        return ModelRun(scores, losses if losses.size else None, Micro(quantum), *fields)
+        return replace(ModelRun(scores, losses if losses.size else None, Micro(quantum), *fields), rows=rows)
     except Invalid as error:  # its reason code would be mistaken for the worker's
         raise Invalid(Reason.CRASH, "the worker's answer is out of range") from error
+
+
+def _split_rows(body: bytes) -> tuple[NDArray[np.float64] | None, bytes]:
+    """Return the hidden rows' outputs, if a response starts with them, and the rest. Raises Invalid(CRASH)."""
+    if body[:1] != bytes([ROWS]) or len(body) < ROWS_HEADER.size:
+        return None, body
+    _, count, width = ROWS_HEADER.unpack_from(body)
+    end = ROWS_HEADER.size + FLOAT.itemsize * count * width
+    if end > len(body):
+        raise Invalid(Reason.CRASH, "the worker's rows are incomplete")
+    return np.frombuffer(body, FLOAT, count * width, ROWS_HEADER.size).reshape(count, width), body[end:]
 
 
 def parse_engine(body: bytes, *, is_float32: bool = False) -> str:

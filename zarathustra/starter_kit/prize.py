@@ -61,8 +61,9 @@ class Prize:
 
     @property
     def winning_score(self) -> int | None:
-        """The worst test score that wins, margin included. It is None if that is unknown, or if nothing can be won."""
-        return self._compute_score(self.min_gain) if self.total and self.measure.kind else None
+        """The worst test score that wins, margin included. It is None if no known score is sure to win."""
+        is_known = self.total and self.measure.kind and not self.measure.has_step_test
+        return self._compute_score(self.min_gain) if is_known else None
 
     def wins(self, gain: int) -> bool:
         """Return whether the best entry is paid if operators certify this gain."""
@@ -92,13 +93,7 @@ class Prize:
         payouts, total = self.list_payouts(), self.format_amount(self.total)
         if not self.measure.kind:  # only the evaluator says whether a margin for luck applies
             return f"The winner gets up to {total}. The exact rule is in the project's files, which are unavailable."
-        winner = "The best entry that beats the baseline"
-        if self.min_gain > ANY_GAIN:
-            winner += f"'s {self.measure.name} by {self.format_gain(self.min_gain)}"
-        if not self.measure.is_plain_gain:
-            winner += " plus a margin for luck" if self.min_gain > ANY_GAIN else " by more than a margin for luck"
-        elif self.min_gain > ANY_GAIN and self.winning_score is not None:
-            winner += f" (a score of {self.format_score(self.winning_score)})"
+        winner = self._describe_winner()
         if len(payouts) == 1:
             return f"{winner} wins {total}."
         least = f"at least {self.format_amount(payouts[0].amount)}" if payouts[0].amount else "a share of the prize"
@@ -109,6 +104,10 @@ class Prize:
         text = self.measure.format_gain(gain)
         return text.rstrip("0").rstrip(".") if "." in text else text
 
+    def format_rounded(self, amount: int) -> str:
+        """Format an estimated amount with few digits."""
+        return self.format_amount(_round_down(amount))
+
     def format_score(self, score: int) -> str:
         """Format a score in the metric's unit, and say if it is an estimate."""
         value, margin = self.measure.to_value(score), abs(self.measure.factor) * self.min_gain / ONE
@@ -117,11 +116,25 @@ class Prize:
             text = max(text, f"{value:,.{max(0, -floor(log10(margin)))}f}", key=len)
         return f"about {text}" if self.is_estimate else text
 
+    def _describe_winner(self) -> str:
+        winner = "The best entry that beats the baseline"
+        if self.min_gain > ANY_GAIN:
+            winner += f"'s {self.measure.name} by {self.format_gain(self.min_gain)}"
+        if not self.measure.is_plain_gain:
+            winner += " plus a margin for luck" if self.min_gain > ANY_GAIN else " by more than a margin for luck"
+        elif self.measure.has_step_test:
+            winner += " and passes a test against luck"
+        elif self.measure.is_rescaled:
+            winner += ", after both are rescaled on the hidden rows,"
+        elif self.min_gain > ANY_GAIN and self.winning_score is not None:
+            winner += f" (a score of {self.format_score(self.winning_score)})"
+        return winner
+
     def _describe_goal(self, whole: Payout) -> str:
         measure = self.measure
         if whole.score is None or self.baseline is None:
             kind = "gain" if measure.is_plain_gain else "proven gain"
-            is_impossible = measure.is_plain_gain and self.baseline is not None
+            is_impossible = measure.is_plain_gain and self.baseline is not None and not measure.is_rescaled
             remark = ", which even a perfect entry does not reach" if is_impossible else ""
             return f"for a {kind} of {self.format_gain(whole.gain)} in {measure.name}{remark}"
         goal = f"if its {measure.name} reaches {self.format_score(whole.score)}"
@@ -147,7 +160,7 @@ class Prize:
         """Return the test score that a gain takes; None if that is unknown, or better than a perfect score."""
         # An estimate of 0 says only that the baseline scores the same on any rows. An entry's score does vary.
         margin = 0 if self.measure.is_plain_gain else self.margin or None
-        if self.baseline is None or margin is None:
+        if self.baseline is None or margin is None or self.measure.is_rescaled:
             return None
         score, best = self.baseline + max(margin, 0) + gain, self.measure.best
         return score if best is None or score <= best else None

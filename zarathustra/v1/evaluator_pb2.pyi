@@ -6,7 +6,7 @@ from typing import ClassVar as _ClassVar, Iterable as _Iterable, Mapping as _Map
 DESCRIPTOR: _descriptor.FileDescriptor
 
 class EvaluateRequest(_message.Message):
-    __slots__ = ("input_hash", "architecture", "evaluator", "champion", "challenger", "seed", "rounds", "k", "alpha_ppm", "data", "base", "formats")
+    __slots__ = ("input_hash", "architecture", "evaluator", "champion", "challenger", "seed", "rounds", "k", "alpha_ppm", "data", "base", "formats", "entries")
     INPUT_HASH_FIELD_NUMBER: _ClassVar[int]
     ARCHITECTURE_FIELD_NUMBER: _ClassVar[int]
     EVALUATOR_FIELD_NUMBER: _ClassVar[int]
@@ -19,6 +19,7 @@ class EvaluateRequest(_message.Message):
     DATA_FIELD_NUMBER: _ClassVar[int]
     BASE_FIELD_NUMBER: _ClassVar[int]
     FORMATS_FIELD_NUMBER: _ClassVar[int]
+    ENTRIES_FIELD_NUMBER: _ClassVar[int]
     input_hash: bytes
     architecture: bytes
     evaluator: bytes
@@ -31,7 +32,8 @@ class EvaluateRequest(_message.Message):
     data: bytes
     base: bytes
     formats: _containers.RepeatedScalarFieldContainer[str]
-    def __init__(self, input_hash: _Optional[bytes] = ..., architecture: _Optional[bytes] = ..., evaluator: _Optional[bytes] = ..., champion: _Optional[bytes] = ..., challenger: _Optional[bytes] = ..., seed: _Optional[bytes] = ..., rounds: _Optional[int] = ..., k: _Optional[int] = ..., alpha_ppm: _Optional[int] = ..., data: _Optional[bytes] = ..., base: _Optional[bytes] = ..., formats: _Optional[_Iterable[str]] = ...) -> None: ...
+    entries: int
+    def __init__(self, input_hash: _Optional[bytes] = ..., architecture: _Optional[bytes] = ..., evaluator: _Optional[bytes] = ..., champion: _Optional[bytes] = ..., challenger: _Optional[bytes] = ..., seed: _Optional[bytes] = ..., rounds: _Optional[int] = ..., k: _Optional[int] = ..., alpha_ppm: _Optional[int] = ..., data: _Optional[bytes] = ..., base: _Optional[bytes] = ..., formats: _Optional[_Iterable[str]] = ..., entries: _Optional[int] = ...) -> None: ...
 
 class EvaluateResult(_message.Message):
     __slots__ = ("code", "reason", "champion_rounds", "challenger_rounds", "engine", "gain", "detail", "losses_digest")

@@ -58,6 +58,7 @@ class EvaluateRequest:
     data: bytes = b""  # the data set that the evaluator names
     base: bytes = b""  # the base model that the architecture names
     formats: tuple[str, ...] = ()  # the formats that the caller knows; only the evaluator service reads this
+    entries: int = 0  # a competition's registered entries, or 0 if its market does not count them
 
     def __post_init__(self) -> None:
         validate_length("input_hash", self.input_hash, 32)
@@ -118,7 +119,7 @@ def encode_request_pieces(request: EvaluateRequest) -> tuple[bytes, ...]:
         serialize(after),
         *_encode_bytes_field("data", request.data),
         *_encode_bytes_field("base", request.base),
-        serialize(evaluator_pb2.EvaluateRequest(formats=request.formats)),
+        serialize(evaluator_pb2.EvaluateRequest(formats=request.formats, entries=request.entries)),
     )
 
 

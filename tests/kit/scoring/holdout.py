@@ -6,7 +6,7 @@ from typing import Any
 import numpy as np
 from safetensors.numpy import save
 
-from tests.kit.scoring.artefacts import SEED, SQUARE, square_parameters, square_request
+from tests.kit.scoring.artefacts import SEED, SQUARE, encode_tensors, square_parameters, square_request, square_tensors
 from zarathustra.core.limits import MAX_TEST_SET_BYTES
 from zarathustra.formats.evaluators.holdout import BLOCKS, FORMAT
 from zarathustra.formats.metrics import METRICS
@@ -56,6 +56,23 @@ def holdout_job(metric: str = "rmse", *, shift: float = -1.0) -> ScoringJob:
 def holdout_request(**changes: Any) -> EvaluateRequest:
     """Return a request to evaluate on the test set. The challenger is clearly better than the champion."""
     return square_request(**({"evaluator": holdout_evaluator(), "rounds": BLOCKS, "data": TEST_SET} | changes))
+
+
+def luck_rule_evaluator(metric: str = "rmse", rule: object = "step_test", **changes: object) -> bytes:
+    return holdout_evaluator(metric, **({"format": "evaluator/14", "gain": "plain", "luck_rule": rule} | changes))
+
+
+def lopsided_parameters(tilt: float) -> bytes:
+    """Return a model of x² + `tilt` · x, which no rescaling repairs."""
+    tensors = square_tensors()
+    tensors["y.weight"][0, [0, 4]] += tilt, -tilt
+    return encode_tensors(tensors)
+
+
+def luck_rule_request(**changes: Any) -> EvaluateRequest:
+    """Return a request whose challenger passes the step test among 20 entries, but not among 10,000."""
+    models = {"champion": lopsided_parameters(0.12), "challenger": lopsided_parameters(0.06)}
+    return holdout_request(**({"evaluator": luck_rule_evaluator(), **models} | changes))
 
 
 def large_evaluator(size: object = MAX_TEST_SET_BYTES, *, rows: int = HIDDEN_ROWS, **changes: object) -> bytes:

@@ -23,6 +23,7 @@ from zarathustra.relaying.public_split import (
 )
 
 ROWS = build_rows(1_024, seed=5)
+MANY_ROWS = {"rows": 10_000, "codec": "raw"}
 GOLDEN = [-1_165_000, 939_000, 850_000]
 OUTPUTS = (ROWS["x"] * ROWS["x"] - 1).astype(np.float64)
 
@@ -49,6 +50,18 @@ def test_score_is_the_projects_metric_rounded_to_less_than_its_standard_error(me
     assert exact == pytest.approx(expected * 1e6, abs=1)
     assert error / 15 < step < error * 0.75
     assert split.score(encode_predictions(OUTPUTS)) == round_score(exact, step)
+
+
+def test_gain_that_passes_the_step_test_is_readable_but_a_distorted_file_is_rounded_as_coarsely_as_ever():
+    plain, split = load(), load(format="evaluator/14", gain="plain", luck_rule="step_test", holdout=MANY_ROWS)
+    file = encode_predictions(OUTPUTS)
+    baseline, exact = split.score_baseline(file), split.score_exactly(OUTPUTS)[0]
+    better = OUTPUTS + 0.003 * (split.targets - OUTPUTS)
+    distorted = encode_predictions(OUTPUTS + 20 * (np.arange(1_024) < 3)[:, None])
+
+    assert baseline.step <= -0.003 * exact / 2 < plain.score_baseline(file).step
+    assert split.score(encode_predictions(better), baseline) - baseline.score == pytest.approx(-0.003 * exact, rel=0.3)
+    assert split.score(distorted, baseline) == plain.score(distorted)
 
 
 def test_gain_of_the_margin_shows_as_one_step_and_a_smaller_one_does_not():

@@ -31,6 +31,12 @@ def test_winner_ranks_above_a_higher_self_reported_score():
     ]
 
 
+def test_account_is_shown_with_the_entry_that_passed_the_rule_against_luck():
+    results = [Result(A, 9, Evidence.CHECKED, gain=0), Result(A, 7, Evidence.VERIFIED, gain=7)]
+    [row] = rank_results(results, (), {}, A)
+    assert (row.score, row.gain) == (7, 7)
+
+
 def test_checked_score_replaces_a_self_reported_one():
     [row] = rank_results([Result(A, 99, Evidence.SELF_REPORTED), Result(A, -3, Evidence.CHECKED)], (), {}, None)
     assert (row.score, row.evidence, row.move) == (-3, Evidence.CHECKED, None)

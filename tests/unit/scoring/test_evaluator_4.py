@@ -14,10 +14,10 @@ from zarathustra.core.errors import Invalid
 from zarathustra.core.promotion import ModelRun, jackknife_lower_bound
 from zarathustra.core.types import Attempt, Evaluation, OperatorId, TaskId
 from zarathustra.formats.evaluators.evaluator import parse_evaluator
-from zarathustra.formats.evaluators.holdout import has_plain_gain
 from zarathustra.formats.measures import describe_evaluator
 from zarathustra.formats.opt_in import list_used_formats
 from zarathustra.formats.report import check_report, conclude, find_confidence_bound
+from zarathustra.formats.spec import ProjectSpec
 from zarathustra.formats.versions import EVALUATOR_4, find_level
 from zarathustra.scoring import worker
 from zarathustra.scoring.dispatcher import Dispatcher
@@ -82,7 +82,7 @@ def test_format_is_detected_and_only_it_has_a_plain_gain() -> None:
     plain = holdout_evaluator(format=EVALUATOR_4, gain="plain")
     assert (list_used_formats(SQUARE, plain), find_level(plain)) == ([EVALUATOR_4], None)
     others = holdout_evaluator(gain="plain"), holdout_evaluator(format=EVALUATOR_4), b"not JSON"
-    assert [has_plain_gain(one) for one in (plain, *others)] == [True, False, False, False]
+    assert [ProjectSpec(evaluator=one).has_plain_gain for one in (plain, *others)] == [True, False, False, False]
 
 
 @pytest.mark.parametrize(

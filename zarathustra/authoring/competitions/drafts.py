@@ -12,6 +12,8 @@ from typing import Any, Final
 from zarathustra.authoring.competitions.margins import (
     UNPROVEN,
     advise_on_margin,
+    check_margin_by_time,
+    choose_luck_rule,
     choose_module_margin,
     estimate_proof_margin,
     limit_guarantee,
@@ -27,6 +29,7 @@ from zarathustra.core.formatting.rows import format_rows
 from zarathustra.core.limits import MAX_DATA_BYTES
 from zarathustra.core.promotion import mean_score
 from zarathustra.core.reasons import Reason
+from zarathustra.core.statistics.step_test import MIN_ENTRIES, estimate_passing_share
 from zarathustra.core.types import Micro, Wei
 from zarathustra.datasets.arrays import select_rows
 from zarathustra.datasets.splits import Split
@@ -44,6 +47,7 @@ from zarathustra.formats.preprocessing import encode_preprocessing
 from zarathustra.formats.release_key import embed_private_key
 from zarathustra.formats.spec import ProjectSpec
 from zarathustra.formats.strict_json import encode_document
+from zarathustra.formats.versions import EVALUATOR_14
 from zarathustra.relaying.public_split import choose_step, round_score
 from zarathustra.scoring.engines import build_graph
 from zarathustra.scoring.holdout import OUT_OF_RANGE, compute_lower_bound, score_blocks
@@ -72,7 +76,7 @@ from zarathustra.sdk.projects.terms_templates import (
     write_terms,
 )
 from zarathustra.sdk.publishing.public_secrets import check_public_files
-from zarathustra.starter_kit.prize import GUARANTEED
+from zarathustra.starter_kit.prize import ANY_GAIN, GUARANTEED
 from zarathustra.store.cid import parse_cid
 from zarathustra.store.unixfs import compute_cid
 
@@ -195,12 +199,7 @@ def build_draft(parts: Parts, options: Options) -> Draft:
         raise Invalid(Reason.BAD_DATA, "the baseline's validation score is out of range: check the data for outliers")
     secrets = options.secrets or Secrets()
     test_set = embed_private_key(hidden.content, secrets.release_key.private)
-    data = {**parts.evaluator["data"], "cid": compute_cid(training.content), "rows": training.rows}
-    holdout = {"rows": hidden.rows, "codec": parse_cid(compute_cid(test_set)).codec.label}
-    if len(test_set) > MAX_DATA_BYTES:
-        holdout["bytes"] = len(test_set)
-    scoring = set_gain_rule(parts.evaluator, hidden.rows, options)
-    evaluator = encode_document({**scoring, "data": data, "holdout": holdout})
+    evaluator = _complete_evaluator(parts, test_set, options)
     preprocessing = b"" if parts.preprocessing is None else encode_preprocessing(parts.preprocessing)
 
     spec = ProjectSpec(architecture=parts.architecture, evaluator=evaluator, preprocessing=preprocessing)
@@ -212,6 +211,8 @@ def build_draft(parts: Parts, options: Options) -> Draft:
     fee, luck = _choose_fee(parts, options), None
     if options.prize is not None and options.has_module:
         prize, terms, findings = _offer_module_prize(options, measure, baseline, parts.muting_gain, fee)
+    elif measure.has_step_test:
+        prize, terms, findings = _write_prize(options, measure, baseline, ANY_GAIN, fee)
     elif options.prize is not None:
         options.progress("estimating what luck can gain")
         luck = measure_luck(spec, parts, test_set, options)
@@ -250,7 +251,7 @@ def build_draft(parts: Parts, options: Options) -> Draft:
         terms,
         measure,
         validation,
-        _estimate_rewards(validation, prize, {} if options.is_plain_gain else margins),
+        _estimate_rewards(validation, prize, {} if options.is_plain_gain else margins, measure),
         provable,
         prize,
         {**parts.notes, **correction, **_describe_leaderboard(parts, options), **rules},
@@ -328,10 +329,13 @@ def _estimate_provable_gain(validation: Validation, margins: Mapping[str, Micro]
 
 
 def _estimate_rewards(
-    validation: Validation, prize: Prize | GuaranteedPrize, margins: Mapping[str, Micro]
+    validation: Validation, prize: Prize | GuaranteedPrize, margins: Mapping[str, Micro], measure: Measure
 ) -> list[Estimate]:
     scores = {name: mean_score(run) for name, run in validation.runs.items()}
     gains = {name: score - scores[validation.baseline] - margins.get(name, 0) for name, score in scores.items()}
+    if measure.has_step_test and measure.test_rows:
+        needed = -scores[validation.baseline] * estimate_passing_share(measure.test_rows, MIN_ENTRIES)
+        gains = {name: gain if gain >= needed else 0 for name, gain in gains.items()}
     return [Estimate(name, scores[name], prize.compute_reward(gain)) for name, gain in gains.items()]
 
 
@@ -355,6 +359,18 @@ def set_gain_rule(evaluator: Mapping[str, Any], hidden_rows: int, options: Optio
     return {**evaluator, "gain": "plain"}
 
 
+def _complete_evaluator(parts: Parts, test_set: bytes, options: Options) -> bytes:
+    """Add the data files' descriptions, and the rules for the gain and against luck."""
+    data = {**parts.evaluator["data"], "cid": compute_cid(parts.training.content), "rows": parts.training.rows}
+    holdout = {"rows": parts.test_set.rows, "codec": parse_cid(compute_cid(test_set)).codec.label}
+    if len(test_set) > MAX_DATA_BYTES:
+        holdout["bytes"] = len(test_set)
+    scoring = set_gain_rule(parts.evaluator, parts.test_set.rows, options)
+    if luck_rule := choose_luck_rule(parts, options):
+        scoring |= {"format": EVALUATOR_14, "luck_rule": luck_rule}
+    return encode_document({**scoring, "data": data, "holdout": holdout})
+
+
 def _complete_metadata(metadata: bytes, options: Options, secrets: Secrets, *, baseline: Micro, margin: Micro) -> bytes:
     """Add the winning model's licence, the release key, and the estimates from which pages show the score to beat."""
     document = json.loads(metadata)
@@ -370,7 +386,7 @@ def _offer_prize(options: Options, measure: Measure, baseline: Micro, margin: Mi
     prize, terms, findings = _write_prize(widened, measure, baseline, margin, fee)
     if options.guaranteed not in (GUARANTEED, limit_guarantee(options.guaranteed, margin)):
         findings.append(Finding(Rule.DROPPED_GUARANTEE, NOT_GUARANTEED))
-    return prize, terms, findings
+    return prize, terms, [*findings, *check_margin_by_time(margin, measure, loss, options)]
 
 
 def _offer_module_prize(options: Options, measure: Measure, baseline: Micro, muting_gain: Micro, fee: Wei) -> Offer:

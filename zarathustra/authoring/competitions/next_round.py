@@ -107,7 +107,8 @@ def init_next_round(folder: Path, last: FinishedRound, data: Path, options: Opti
         why = "the last round ended without a released test set, so it has no winner and no rows to pass on"
         raise Invalid(Reason.WRONG_PHASE, f"{why}: create a new competition from your data, without --after")
     architecture = upgrade_ops(upgrade_engine(last.artefacts.architecture))
-    evaluator = encode_document({**last.evaluator, "format": EVALUATOR_11})
+    scoring = {name: value for name, value in last.evaluator.items() if name != "luck_rule"}  # each round has its own
+    evaluator = encode_document({**scoring, "format": EVALUATOR_11})
     last = replace(last, artefacts=replace(last.artefacts, architecture=architecture, evaluator=evaluator))
     fitted = parse_preprocessing(last.artefacts.preprocessing)
     if isinstance(fitted, PredictionFiles):

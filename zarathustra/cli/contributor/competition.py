@@ -15,6 +15,7 @@ from zarathustra.core.outcomes import Code
 from zarathustra.core.promotion import Scores
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import ProjectId
+from zarathustra.relaying.pay import describe_luck_obstacle
 from zarathustra.sdk.competitions.entrant.entering import Entrant
 from zarathustra.sdk.competitions.entrant.positions import Position
 from zarathustra.sdk.competitions.entrant.registration import EntryOptions, Registered, enter_competition
@@ -56,6 +57,8 @@ async def register_model(
     if entry.placement is not None:
         text = describe_placement(entry.placement, terms.measure)
         steps.add("leaderboard", wrap(text, indent=INDENT), leaderboard=add_values(entry.placement, terms.measure))
+        if estimate := terms.estimate_pay(entry.placement):
+            steps.add("estimate", wrap(estimate, indent=INDENT), estimate=estimate)
     if entry.subscribed is not None:
         print_subscription(steps, options.contact or "", entry.subscribed)
 
@@ -134,7 +137,9 @@ class _StagePrinter:
         steps.note(**add_values(facts, measure))
         min_gain = self._terms.project.min_gain
         needed = f"; a win needs {measure.format_gain(min_gain)}" if min_gain > 1 else ""
-        if needed and measure.is_plain_gain:
+        if needed and measure.is_plain_gain and not measure.is_rescaled:
             needed += f", which is {measure.format_score(scores.champion_score + min_gain)}"
         label = "gain" if measure.is_plain_gain else "proven gain"
         steps.add(label, measure.format_gain(gain) + needed, gain_lower_bound=gain)
+        if obstacle := describe_luck_obstacle(self._terms.prize, scores):
+            steps.add("no prize", wrap(obstacle, indent=INDENT), obstacle=obstacle)

@@ -177,7 +177,11 @@ def _describe_test_set(trial: Trial, measure: Measure, token: Token) -> dict[str
         verdict = "it is better than the baseline, but not by enough to win"
     bound, needed = measure.format_gain(trial.gain_lower_bound), measure.format_gain(trial.min_gain)
     proof = "" if measure.is_plain_gain else f", with a lower bound of {bound}; the bound must reach {needed}"
-    if measure.is_plain_gain and trial.min_gain > 1:
+    if measure.is_rescaled:
+        proof = f", of which {bound} remains after both models are rescaled; a win needs {needed}"
+    elif measure.has_step_test and not trial.is_promoted and trial.challenger_score > trial.champion_score:
+        proof = ", which does not pass the test against luck"
+    elif measure.is_plain_gain and trial.min_gain > 1:
         proof = f"; a win needs {needed}, which is {measure.format_score(trial.champion_score + trial.min_gain)}"
     rows = {
         "outcome": f"{trial.outcome.name}: {verdict}",

@@ -1,13 +1,17 @@
 """What a published competition pays, in its own token and metric."""
 
+from contextlib import suppress
 from dataclasses import dataclass, replace
 
 from zarathustra.chain.stored import StoredProject
 from zarathustra.core.competition import Competition
+from zarathustra.core.errors import ZarathustraError
 from zarathustra.core.formatting.amounts import Token
 from zarathustra.core.types import Micro, ProjectId
 from zarathustra.formats.measures import Measure
 from zarathustra.formats.metadata import Metadata
+from zarathustra.relaying.pay import estimate_pay
+from zarathustra.relaying.responses import Placement
 from zarathustra.sdk.network.client import Reader
 from zarathustra.sdk.projects.listing import fetch_baseline_test_score, fetch_metadata
 from zarathustra.sdk.projects.prize_and_bond import build_prize
@@ -27,6 +31,7 @@ class PrizeTerms:
     metadata: Metadata | None = None
     baseline_test_score: Micro | None = None
     winner: Winner | None = None
+    counts_entries: bool = False  # whether the market does
 
     @property
     def prize(self) -> Prize:
@@ -45,6 +50,13 @@ class PrizeTerms:
             return str(self.winner or NOT_PAID)
         return self.prize.describe()
 
+    def estimate_pay(self, placement: Placement | None) -> str:
+        """Say what an entry would earn if its public score held. Returns "" without a prize or a public baseline."""
+        if placement is None or placement.baseline is None:
+            return ""
+        entries = self.competition.details.entries if self.counts_entries else None
+        return str(estimate_pay(self.prize, placement.score, placement.baseline, entries))
+
 
 def add_baseline(prize: Prize, metadata: Metadata | None, measured: Micro | None) -> Prize:
     """Return the prize with the baseline's score as operators `measured` it, or else as the owner published it."""
@@ -61,4 +73,13 @@ async def fetch_prize_terms(reader: Reader, project_id: ProjectId) -> PrizeTerms
     metadata = await fetch_metadata(reader, project_id, await reader.market.fetch_project(project_id))
     measured = await fetch_baseline_test_score(reader, project_id, competition)
     measure, winner = await fetch_measure(reader, project_id), await find_winner(reader, project_id, competition)
-    return PrizeTerms(project, competition, token, measure, metadata, measured, winner)
+    counts_entries = reader.deployment.get_release(project_id).counts_entries
+    return PrizeTerms(project, competition, token, measure, metadata, measured, winner, counts_entries)
+
+
+async def estimate_entry_pay(reader: Reader, project_id: ProjectId, placement: Placement | None) -> str:
+    """Return `PrizeTerms.estimate_pay` for an entry that was just registered, or "" if the terms cannot be read."""
+    with suppress(ZarathustraError):  # the registration has succeeded, and must not look as if it had failed
+        if placement is not None:
+            return (await fetch_prize_terms(reader, project_id)).estimate_pay(placement)
+    return ""

@@ -371,7 +371,7 @@ async def _try_in_competition(
         baseline = await reader.artefacts.fetch(project.params.parameters_cid, max_bytes=limit)
         request = replace(request, champion=baseline)
     if is_released:
-        request = replace(request, data=await fetch_test_set(reader, project_id))
+        request = replace(request, data=await fetch_test_set(reader, project_id), entries=competition.details.entries)
         validate_test_set(artefacts, request.data)
     result = await evaluate(score_in_process, request, "")
     scores, guaranteed = compute_scores(result), competition.details.guaranteed

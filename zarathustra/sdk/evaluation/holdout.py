@@ -5,24 +5,24 @@ A competition's evaluator contains no code and its engine is bit-exact, so this 
 
 import asyncio
 from collections.abc import Sequence
-from typing import Final
+from typing import Final, cast
 
 import numpy as np
 
 from zarathustra.core.errors import Invalid
 from zarathustra.core.outcomes import Code
-from zarathustra.core.promotion import Scores, compute_holdout_gain
+from zarathustra.core.promotion import ModelRun, Scores
 from zarathustra.core.reasons import Reason
-from zarathustra.core.types import MAX_SCORE_MICRO, Micro
+from zarathustra.core.types import MAX_SCORE_MICRO
 from zarathustra.formats.evaluators.data_set import load_data
 from zarathustra.formats.evaluators.evaluator import Evaluator
-from zarathustra.formats.evaluators.holdout import BLOCKS
+from zarathustra.formats.evaluators.holdout import BLOCKS, Holdout
 from zarathustra.formats.model_file import read_model
 from zarathustra.formats.report import ZERO, compute_scores
 from zarathustra.formats.spec import ProjectSpec
 from zarathustra.formats.work import validate_work
 from zarathustra.scoring.engines import build_graph
-from zarathustra.scoring.holdout import measure_blocks, score_blocks, validate_baseline
+from zarathustra.scoring.holdout import compare_on_test_set, measure_blocks, score_blocks, validate_baseline
 from zarathustra.scoring.metrics import MICRO
 from zarathustra.scoring.rows import RowScorer
 from zarathustra.sdk.bases import prepare_pinned_base
@@ -36,27 +36,32 @@ NO_TEST_SET: Final = "the evaluator declares no hidden test set"
 UNDECLARED: Final = "the test set is not what the evaluator declares"
 
 
-async def score_test_set(artefacts: Artefacts, test_set: bytes, challengers: Sequence[bytes] = ()) -> list[Scores]:
+async def score_test_set(
+    artefacts: Artefacts, test_set: bytes, challengers: Sequence[bytes] = (), *, entries: int = 0
+) -> list[Scores]:
     """Score each model in `challengers` against a competition's baseline model on the test set, locally.
 
     The baseline is `artefacts.parameters`. Without challengers, it is compared with itself. A challenger that cannot be
-    scored gets the result code INVALID.
+    scored gets the result code INVALID. `entries` is the market's count of registered entries, or 0 for the strictest
+    step test.
 
     Raises Invalid if `test_set` is not the file that the evaluator declares or the baseline fails on it, and
     Retry(SANDBOX_UNAVAILABLE) if this machine fails the scoring engine's self-test.
     """
     await asyncio.to_thread(validate_test_set, artefacts, test_set)
-    return await score_as_operators(artefacts, test_set, challengers)
+    return await score_as_operators(artefacts, test_set, challengers, entries=entries)
 
 
-async def score_as_operators(artefacts: Artefacts, test_set: bytes, challengers: Sequence[bytes]) -> list[Scores]:
+async def score_as_operators(
+    artefacts: Artefacts, test_set: bytes, challengers: Sequence[bytes], *, entries: int
+) -> list[Scores]:
     """Score models like `score_test_set`, but on any file that operators accept as the test set.
 
     They also accept a file with the training file's row count, and any split into IPFS blocks. If entrants refused such
     a file, it would pass its check, nobody would claim, and the owner would get a guaranteed prize back.
     """
     await prepare_pinned_base(artefacts.architecture)
-    return await asyncio.to_thread(_score_all, artefacts, test_set, challengers)
+    return await asyncio.to_thread(_score_all, artefacts, test_set, challengers, entries)
 
 
 def is_clipped(score: int) -> bool:
@@ -93,26 +98,27 @@ def validate_test_set(artefacts: Artefacts, test_set: bytes) -> None:
         raise Invalid(Reason.BAD_DATA, f"holdout.codec in the evaluator must be {codec} for this test set")
 
 
-def _score_all(artefacts: Artefacts, test_set: bytes, challengers: Sequence[bytes]) -> list[Scores]:
+def _score_all(artefacts: Artefacts, test_set: bytes, challengers: Sequence[bytes], entries: int) -> list[Scores]:
     run_self_tests()
     architecture = artefacts.spec.architecture
     evaluator = _load_evaluator_with_test_set(artefacts.spec, test_set)
+    holdout = cast(Holdout, evaluator.holdout)
 
-    def score(parameters: bytes) -> tuple[Micro, ...]:
+    def score(parameters: bytes) -> ModelRun:
         model, tensors = read_model(architecture, parameters, artefacts.base)
-        return score_blocks(model, build_graph(model, tensors), evaluator).scores
+        return score_blocks(model, build_graph(model, tensors), evaluator)
 
     def compare(parameters: bytes) -> Scores:
         try:
             challenger = baseline if parameters == artefacts.parameters else score(parameters)
         except Invalid:
             return Scores(Code.INVALID, ZERO, ZERO, ZERO)
-        gain = compute_holdout_gain(baseline, challenger, is_plain=artefacts.spec.has_plain_gain)
-        return compute_scores(EvaluateResult(Code.VALID, None, baseline, challenger, gain))
+        gain = compare_on_test_set(holdout, baseline, challenger, registered=entries)
+        return compute_scores(EvaluateResult(Code.VALID, None, baseline.scores, challenger.scores, gain))
 
     try:
         baseline = score(artefacts.parameters)
-        validate_baseline(baseline)
+        validate_baseline(baseline.scores)
     except Invalid as error:
         raise _add_error_context("the baseline cannot be scored on the test set", error) from error
     return [compare(parameters) for parameters in challengers or [artefacts.parameters]]

@@ -1,5 +1,6 @@
 """Tests for the defences against luck that `project init` sets: hidden rows, the margin, and invitations."""
 
+import json
 import re
 from collections.abc import Callable
 from dataclasses import replace
@@ -15,6 +16,7 @@ from tests.kit.variations import HiddenRows, flood, nudge
 from zarathustra.authoring.competitions.creation import Draft, Options, build_competition, init_competition
 from zarathustra.core.competition import MAX_MARGIN
 from zarathustra.core.errors import Invalid
+from zarathustra.core.findings import Refusal, Rule
 from zarathustra.drafting.baselines.problem import find_scale
 from zarathustra.drafting.tensors import INPUT, TARGET
 from zarathustra.formats.measures import ONE
@@ -34,6 +36,7 @@ from zarathustra.sdk.publishing.checking import run_checks
 from zarathustra.sdk.publishing.folders import load_project
 
 OPTIONS = Options(deadline=4_000_000_000, target="price", baseline="linear", prize="2 ETH")
+WITH_MARGIN = replace(OPTIONS, metric="mse")  # RMSE and log loss have a rule against luck instead
 
 
 def build_table(rows: int) -> dict[str, np.ndarray]:
@@ -42,7 +45,7 @@ def build_table(rows: int) -> dict[str, np.ndarray]:
 
 
 def test_large_test_set_is_hidden_in_full_and_gets_a_margin(tmp_path: Path) -> None:
-    draft = init_competition(tmp_path / "a", build_table(20_000), replace(OPTIONS, holdout=0.8))
+    draft = init_competition(tmp_path / "a", build_table(20_000), replace(WITH_MARGIN, holdout=0.8))
     terms, margin = load_project(tmp_path / "a").terms, draft.prize.min_gain
 
     assert (draft.measure.test_rows, draft.warnings) == (16_000, [])
@@ -72,10 +75,10 @@ def test_small_test_set_gets_a_margin_and_a_shallow_slope_instead_of_a_guarantee
 
 
 def test_summary_predicts_the_margin_for_twice_as_many_rows() -> None:
-    small, large = (build_competition(build_table(rows), OPTIONS) for rows in (1_700, 3_400))
+    small, large = (build_competition(build_table(rows), WITH_MARGIN) for rows in (1_700, 3_400))
     predicted = re.search(r"With twice as many hidden rows, it would be about ([\d.]+\d)", small.notes["margin"])
 
-    assert small.notes["margin"].startswith(f"{small.measure.format_gain(small.prize.min_gain)} in RMSE")
+    assert small.notes["margin"].startswith(f"{small.measure.format_gain(small.prize.min_gain)} in MSE")
     assert predicted
     assert float(predicted[1]) == pytest.approx(float(large.notes["margin"].split()[0]), rel=0.5)
     assert float(predicted[1]) < float(small.notes["margin"].split()[0])
@@ -109,46 +112,71 @@ def measure_bot(draft: Draft, attack: Callable[[HiddenRows, Array], list[int]]) 
     return draft.prize.compute_reward(max(attack(rows, outputs)) - rows.score(outputs)) / draft.prize.amount
 
 
-TARGETS: dict[str, Callable[[Array], Array]] = {
-    "skewed numbers": lambda price: np.exp(0.3 * price),
-    "two classes": lambda price: price > 0,
-    "four classes": lambda price: np.array(list("abcd"))[np.digitize(price, [-1, 0, 1])],
-}
-
-
-@pytest.mark.parametrize("kind", TARGETS)
-def test_variations_of_the_baseline_earn_at_most_a_tenth_on_1500_rows(kind: str) -> None:
+def test_variations_of_the_baseline_earn_at_most_a_tenth_under_a_margin() -> None:
     table = build_table(5_000)
-    draft = build_competition(table | {"price": TARGETS[kind](table["price"])}, OPTIONS)
+    draft = build_competition(table | {"price": np.exp(0.3 * table["price"])}, WITH_MARGIN)
 
     assert measure_bot(draft, flood) <= 0.1
-    assert draft.prize.compute_reward(-parse_metadata(draft.artefacts.metadata).baseline_score // 20) > 0
+    assert draft.prize.compute_reward(-parse_metadata(draft.artefacts.metadata).baseline_score // 10) > 0
+
+
+GROUPED = replace(OPTIONS, group="shop")
+
+
+@pytest.mark.parametrize(
+    ("options", "shops", "rule"),
+    [
+        (OPTIONS, 0, "step_test"),
+        (replace(OPTIONS, is_invited=True), 0, "step_test"),
+        (GROUPED, 600, "step_test_by_group"),
+        (GROUPED, 150, None),
+        (WITH_MARGIN, 0, None),
+        (replace(OPTIONS, prize=None, is_invited=True), 0, None),
+        (replace(OPTIONS, prize=None), 0, None),
+    ],
+)
+def test_prize_on_rmse_has_the_step_test_unless_groups_are_few(options: Options, shops: int, rule: str | None) -> None:
+    table = build_table(1_800) | ({"shop": np.arange(1_800) % shops} if shops else {})
+    draft = build_competition(table, options)
+    evaluator = json.loads(draft.artefacts.evaluator)
+
+    assert (evaluator.get("luck_rule"), evaluator["format"]) == (rule, "evaluator/14" if rule else "evaluator/11")
+    if rule:
+        assert (draft.prize.min_gain, draft.prize.guaranteed) == (1, draft.prize.amount // 2)
+        assert "a win must pass a test against luck" in draft.notes["luck"]
 
 
 def test_invited_entrant_wins_nothing_with_a_copy_although_the_margin_is_smaller() -> None:
     table = build_table(1_700)
-    public, invited = (build_competition(table, replace(OPTIONS, is_invited=one)) for one in (False, True))
+    public, invited = (build_competition(table, replace(WITH_MARGIN, is_invited=one)) for one in (False, True))
 
     assert invited.prize.min_gain < 0.6 * public.prize.min_gain
     assert measure_bot(invited, nudge) == 0
 
 
-def test_shift_to_the_level_of_a_later_period_wins_nothing() -> None:
-    table, days = build_table(2_000), np.arange(2_000)
-    table |= {"day": days, "price": table["price"] + 0.7 * (days >= 1_400)}
-    draft = build_competition(table, replace(OPTIONS, time="day"))
+def test_margin_by_time_leaves_out_the_level_of_a_later_period_if_the_rule_rescales() -> None:
+    table, days = build_table(6_000), np.arange(6_000)
+    table |= {"day": days, "price": table["price"] + 2 * (days >= 3_600)}
+    rescaled = build_competition(table, replace(OPTIONS, time="day", dropped=["day"]))
+    plain = build_competition(table, replace(WITH_MARGIN, time="day", dropped=["day"], is_invited=True))
+    shares = [-one.prize.min_gain / parse_metadata(one.artefacts.metadata).baseline_score for one in (rescaled, plain)]
 
-    assert measure_bot(draft, flood) == 0
-    assert "so more rows may not lower it" in draft.notes["margin"]
+    assert (rescaled.measure.is_rescaled, rescaled.warnings) == (True, [])
+    assert shares[0] < 0.02
+    assert shares[1] > 0.5
+    assert measure_bot(plain, nudge) == 0
+    assert "that follows the trend" in plain.notes["margin"]
 
 
-async def test_trend_that_the_baseline_misses_can_be_published(tmp_path):
+async def test_open_competition_by_time_is_objected_to_if_its_prize_needs_over_a_tenth(tmp_path):
     table, days = build_table(2_000), np.arange(2_000)
     table |= {"day": days, "price": table["price"] + days / 100}
-    draft = init_competition(folder := tmp_path / "a", table, replace(OPTIONS, time="day"))
+    with pytest.raises(Refusal, match=r"needs a gain of \d\d%.*--invited") as refusal:
+        init_competition(tmp_path / "open", table, replace(OPTIONS, time="day"))
+    assert [finding.rule for finding in refusal.value.findings] == [Rule.LARGE_MARGIN]
 
+    draft = init_competition(folder := tmp_path / "a", table, replace(OPTIONS, time="day", is_invited=True))
     assert draft.warnings == []
-    assert "that follows the trend" in draft.notes["margin"]
     await run_checks(load_project(folder), None)
 
 

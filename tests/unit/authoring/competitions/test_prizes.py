@@ -18,7 +18,6 @@ from zarathustra.cli.main import cli
 from zarathustra.core.errors import Invalid
 from zarathustra.core.formatting.amounts import ETH, WEI_PER_ETHER
 from zarathustra.core.gas_costs import GasQuote
-from zarathustra.formats.evaluators.holdout import has_plain_gain
 from zarathustra.formats.metadata import parse_metadata
 from zarathustra.sdk.projects.fees import check_fees, check_gas, compute_fee
 from zarathustra.sdk.projects.prize_and_bond import derive_prize
@@ -58,17 +57,17 @@ def test_written_terms_pay_from_the_guarantee_up_to_the_full_prize(draft: Draft)
     assert rewards == pytest.approx([0, 0.5 + 1.5 * margin / (loss / 5), 1.25, 2], abs=0.002)
     assert compute_reward(terms, loss // 5) == draft.prize.compute_reward(loss // 5) == terms.pool
     assert (terms.bond, terms.budget, terms.fee) == (WEI_PER_ETHER // 10, 4 * terms.fee, 21 * MIN_FEE)
-    assert has_plain_gain(draft.artefacts.evaluator)
+    assert draft.artefacts.spec.has_plain_gain
 
 
 def test_init_explains_the_offer_and_its_risks(table: Path, tmp_path: Path) -> None:
     ended = run_init(table, tmp_path, "--prize", "0.002 ETH")
     out, err = (" ".join(text.split()) for text in (ended.stdout, ended.stderr))
-    assert "The best entry that beats the baseline's log loss by 0.00" in out
+    assert "The best entry that beats the baseline and passes a test against luck" in out
     assert "and all 0.002 ETH if its log loss reaches" in out
     assert "(10% better)" in out
     assert "you cannot cancel. Expect to pay at least 0.001 ETH." in out
-    assert "a smaller gain can be luck, and wins nothing. With twice as many hidden rows, it would be about" in out
+    assert "usually takes a gain of 0.94%, or 1.5% among thousands of entries" in out
     assert "cost 0.0003 ETH, which is 15% of the prize" in err
     assert parse_metadata(load_project(tmp_path / "credit").artefacts.metadata).licence == "Apache-2.0"
 
@@ -102,7 +101,7 @@ def test_next_round_inherits_the_licence_but_not_the_prize_or_the_key(draft: Dra
     )
     options = Options(deadline=OPTIONS.deadline, holdout=1)
     proven = init_next_round(tmp_path / "proven", last, new, options)
-    assert not has_plain_gain(proven.artefacts.evaluator)
+    assert not proven.artefacts.spec.has_plain_gain
     assert "Without a prize, only a statistically proven gain is paid" in proven.describe_gains()
     assert json.loads(proven.artefacts.metadata)["licence"] == "MIT"
     assert parse_metadata(proven.artefacts.metadata).release_key != parse_metadata(draft.artefacts.metadata).release_key
@@ -115,7 +114,9 @@ def test_next_round_inherits_the_licence_but_not_the_prize_or_the_key(draft: Dra
 
 
 def test_prize_in_the_terms_needs_an_evaluator_with_the_plain_gain(draft: Draft, tmp_path: Path) -> None:
-    artefacts = replace(draft.artefacts, evaluator=draft.artefacts.evaluator.replace(b'"plain"', b'"proven"'))
+    evaluator = json.loads(draft.artefacts.evaluator) | {"gain": "proven"}
+    del evaluator["luck_rule"]
+    artefacts = replace(draft.artefacts, evaluator=json.dumps(evaluator).encode())
     write_competition(tmp_path / "credit", artefacts, terms=draft.terms, test_set=draft.test_set)
     with pytest.raises(Invalid, match="this evaluator scores a proven gain"):
         load_project(tmp_path / "credit")

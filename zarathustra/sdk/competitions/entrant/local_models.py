@@ -76,7 +76,7 @@ class LocalModels:
         baseline = await _fetch_baseline(self._reader, self._project_id)
         test_set = await self.load_test_set(competition)
         try:
-            scores = await score_as_operators(baseline, test_set, models)
+            scores = await score_as_operators(baseline, test_set, models, entries=competition.details.entries)
         except Invalid as error:
             error.add_note("The host's test set or baseline is unusable, so nobody can win. You have staked nothing.")
             raise

@@ -67,6 +67,7 @@ class Position:
         host_grades: Whether this is a class whose host can read and grade your entry after the deadline.
         is_private: Whether this is a class in which all your entries that count are private, and so get no grade.
         is_collected: Whether you have won, and the prize has been withdrawn already.
+        estimate: What the model would earn if its public score held, in words, if this call submitted it.
     """
 
     project_id: ProjectId
@@ -91,6 +92,7 @@ class Position:
     host_grades: bool = False
     is_private: bool = False
     is_collected: bool = False
+    estimate: str = field(default="", compare=False)
 
     def __repr__(self) -> str:
         rows, show = {"project": str(self.project_id)}, self.measure.format_score
@@ -98,6 +100,8 @@ class Position:
             rows["counts"] = "no; your other entries do"
         if self.placement:
             rows["leaderboard"] = describe_placement(self.placement, self.measure)
+        if self.estimate:
+            rows["estimate"] = self.estimate
         if self.scores and self.scores.code is Code.VALID:
             rows["test set"] = (
                 f"{show(self.scores.challenger_score)}; the baseline has {show(self.scores.champion_score)}"

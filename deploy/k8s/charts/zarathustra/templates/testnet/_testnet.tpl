@@ -3,7 +3,7 @@ The default FORMATS. It is not a value, because `helm upgrade --reuse-values` wo
 standard formats too, for operators whose `tag` is still that of the previous release.
 */ -}}
 {{- define "zarathustra.testnetFormats" -}}
-evaluator/2,evaluator/3,evaluator/4,evaluator/5,evaluator/6,evaluator/7,evaluator/8,evaluator/9,evaluator/10,evaluator/11,evaluator/12,float32,architecture/2,architecture/3,architecture/4,architecture/5,architecture/6,evaluator/13
+evaluator/2,evaluator/3,evaluator/4,evaluator/5,evaluator/6,evaluator/7,evaluator/8,evaluator/9,evaluator/10,evaluator/11,evaluator/12,float32,architecture/2,architecture/3,architecture/4,architecture/5,architecture/6,evaluator/13,evaluator/14
 {{- end }}
 
 {{- /* JSON {FORMATS}: the setting that the test network's performers share. */ -}}

@@ -269,7 +269,7 @@ async def _fetch_standings(stores: Sequence[str], plan: Plan, stages: Mapping[st
     public, hidden = load(artefacts.data), load(plan.project.test_set)
     training_rows = save({name: values[: len(hidden[TARGET])] for name, values in public.items()})
     on_training = await score_test_set(artefacts, training_rows, models)
-    on_test = await score_test_set(artefacts, plan.project.test_set, models)
+    on_test = await score_test_set(artefacts, plan.project.test_set, models, entries=len(models))
     return {
         name: Standing(
             seen.challenger_score, scores, stages[name], not any([await _is_stored(url, model) for url in stores])

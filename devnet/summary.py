@@ -167,7 +167,7 @@ def _build_competition_table(results: Results) -> Table:
             name,
             f"{measure.to_value(one.training_score):.3f}",
             f"{measure.to_value(one.scores.challenger_score):.3f}",
-            token.format(prize.compute_reward(one.scores.challenger_score - baseline)),
+            token.format(prize.compute_reward(one.scores.gain_lower_bound)),
             one.stage.value.replace("_", " "),
             "private" if one.is_private else "public",
         )

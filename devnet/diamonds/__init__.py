@@ -6,7 +6,7 @@ from typing import Final
 TABLE: Final = Path(__file__).with_name("diamonds.csv")
 CREDIT: Final = "diamonds from ggplot2 (Wickham 2016, MIT License)"
 COLUMN: Final = "cut"  # five classes, so `project init` chooses log loss
-HOLDOUT: Final = 0.45  # this split's margin against luck is small enough for a guarantee
+HOLDOUT: Final = 0.45
 PRIZE: Final = "2 ETH"
 NEW_ROWS: Final = 500  # the project never sees the table's last rows; the owner predicts them at the end
 

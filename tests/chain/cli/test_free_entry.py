@@ -50,7 +50,6 @@ from zarathustra.signing.keystore import KeystoreCost, save_ecdsa_keystore
 pytest_plugins = ["tests.kit.chain.anvil_fixture"]
 
 INIT = "project init waves --data waves.csv --target y --baseline linear --holdout 0.3 --deadline 2d"
-NO_GUARANTEE = "warning No part of the prize is guaranteed"  # this table's margin against luck is too large for one
 INIT_PREDICTIONS = (
     "project init guess --predictions --data files --solution solution.csv --baseline-file baseline.csv "
     "--deadline 30d --prize '500 USDC'"
@@ -140,7 +139,8 @@ async def test_one_command_puts_the_prize_into_the_wallet(network: Network) -> N
     entered = await run("ada", f"submission submit 1 good.txt --pay-to {WALLET} --note '60 trees'")
     assert f"prize goes to {WALLET}" in entered
     assert "You do not have to come back, as long as" in entered
-    assert (entered.count("warning"), NO_GUARANTEE in entered) == (1, True)
+    assert "warning" not in entered
+    assert re.search(r"estimate On the public rows, it scored better .* test against luck.* about 500 USDC", entered)
     assert "You do not have to come back" in await run("ada", "submission list")
     assert "at most 200" in await run("ada", f"submission submit 1 poor.txt --note {'x' * 201}", status=1)
     worse = await run("ada", f"submission submit 1 poor.txt --force --pay-to {WALLET}")
@@ -231,8 +231,8 @@ async def test_entrant_without_a_key_or_coins_sees_its_place_and_receives_the_pr
     assert pd.DataFrame(own)[["note", "public_score"]].to_numpy().tolist() == [["stump", first.placement.score]]
     entered = await run("ada", "submission submit 1 good.txt --name Ada")
     assert "account created 0x" in entered
-    assert "on the public rows: place 1 of 2 registered Your entry is registered" in entered
-    assert (entered.count("warning"), NO_GUARANTEE in entered) == (1, True)
+    assert re.search(r"on the public rows: place 1 of 2 estimate .* registered Your entry is registered", entered)
+    assert "warning" not in entered
     public = json.loads(await run("bob", "project leaderboard 1 --json"))["public"]
     assert [row["name"] for row in public["rows"]] == ["Ada", ""]
     assert "labels are secret" in await run("bob", "project leaderboard 1 --verify", status=1)

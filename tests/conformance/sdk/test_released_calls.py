@@ -45,6 +45,17 @@ EXCEPTIONS: dict[str, Change] = {
         ),
         facts=("terms.pool",),
     ),
+    "the step test": Change(
+        "a prize on RMSE or log loss has a rule against luck instead of a margin, and so guarantees half",
+        calls=(
+            "table_of_prices",
+            "table_with_the_owners_model",
+            "table_for_prediction_files",
+            "table_with_a_kept_leak",
+            "command_for_a_table",
+        ),
+        facts=("formats.evaluator", "terms.margin", "terms.guaranteed"),
+    ),
     "wider clipping": Change(
         "the linear baseline no longer clips inputs that lie just outside their training range",
         calls=("table_of_prices", "table_with_the_owners_model"),

@@ -18,7 +18,8 @@ const FINAL = 4
 const [deploymentFile, projectText, cid] = process.argv.slice(2)
 const projectId = BigInt(projectText)
 const address = readJson(deploymentFile).contracts.ModelSubmission.address
-const abi = readJson(new URL('../../zarathustra/chain/abi/ModelSubmission.json', import.meta.url)).abi
+// Later contracts only append fields to these views, so this ABI reads every market.
+const abi = readJson(new URL('../../zarathustra/chain/abi/0.12.0/ModelSubmission.json', import.meta.url)).abi
 
 const account = privateKeyToAccount(readFileSync(process.env.PRIVATE_KEY_FILE, 'utf8').trim())
 const transport = http(process.env.RPC_URL)
@@ -26,6 +27,7 @@ const reader = createPublicClient({ transport, pollingInterval: 500 })
 const wallet = createWalletClient({ account, transport })
 
 const project = await read('getProject', projectId)
+if (project.poolFree < project.maxReward) throw new Error('a plain model needs the maximum reward in the pool')
 
 // Keep the salt: without it you cannot reveal, and lose the bond. An earlier run's salt is never overwritten.
 const salt = toHex(randomBytes(32))

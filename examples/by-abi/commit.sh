@@ -16,11 +16,15 @@ field() { python3 -c 'import sys; print(sys.argv[2].strip("()").split(", ")[int(
 market=$(json 'value["contracts"]["ModelSubmission"]["address"]' < "$deployment")
 account=$(cast wallet address)
 
-# The project's token and bond: fields 2 and 17 of the struct Project.
+# The project's token, free pool, maximum reward and bond: fields 2, 4, 15 and 17 of the struct Project.
 types=uint8,address,address,uint40,uint96,uint96,uint32,uint32,uint40,uint32,uint32,int64,int64,uint96,uint8
 types+=,uint96,uint96,uint96,uint96,int64,int64,uint16,uint16,uint8,uint16,uint16,uint24,uint40,bool,bytes32
 terms=$(cast call "$market" "getProject(uint256)(($types))" "$project")
 token=$(field 2 "$terms") bond=$(field 17 "$terms")
+if python3 -c "exit($(field 4 "$terms") >= $(field 15 "$terms"))"; then
+    echo "a plain model needs the maximum reward in the pool" >&2
+    exit 1
+fi
 
 # Keep the salt: without it you cannot reveal, and lose the bond. An earlier run's salt is never overwritten.
 salt=0x$(od -An -N32 -tx1 /dev/urandom | tr -d ' \n')

@@ -152,8 +152,9 @@ contract ModelSubmissionRemainderTest is MarketTest {
     }
 
     function test_outdated_offer_cannot_hold_a_place_for_free_without_a_recent_win() public {
-        submitSealed(id, alice, 0);
+        uint32 first = submitSealed(id, alice, 0);
         winFirstReward();
+        market.publishKey(id, first, KEY);
         skipBlocks(STALE_BLOCKS);
         uint32 second = commit(id, bob, BETTER);
         bytes memory outdated = abi.encodeWithSelector(IModelSubmission.OfferOutdated.selector, FIRST_REWARD, LEFT);
@@ -227,6 +228,7 @@ contract ModelSubmissionRemainderTest is MarketTest {
     function capped() private view returns (ProjectParams memory params) {
         params = defaultParams();
         (params.rewardRule, params.rewardRate, params.pool) = (RewardRule.CAPPED, RATE, MAX_REWARD);
+        params.openUntil = 1_000_000;
     }
 
     function winFirstReward() private {

@@ -208,7 +208,7 @@ testnet:
   enabled: false
   operators: 3 # registered at the first install, so an upgrade cannot change it
   contributor: false # a Job that publishes the example project, wins a reward, and funds an account for you
-  addMarket: "" # "0.12.0" gives an older network that market, once all of its operators have upgraded
+  addMarket: "" # "0.13.0" gives an older network that market, once all of its operators have upgraded
   chain:
     blockSeconds: 4
     maxOutageDays: 30 # MAX_OUTAGE_DAYS: raise it to start a chain that was off for longer

@@ -88,7 +88,7 @@ def test_tiny_losses_are_paid_and_the_owners_names_keep_their_meaning(create):
     assert project.artefacts.spec.metadata.description == "A line."
     assert project.terms.open_blocks == 72_000
     assert isinstance(project.terms.open_blocks, EthereumBlocks)  # so it is ten days on any chain
-    assert project.terms.pool >= 2 * project.terms.max_reward  # or the first win would end the project
+    assert project.terms.pool == project.terms.max_reward  # or the owner could pay more than it offered
 
 
 def test_likelihood_that_turns_negative_only_for_good_models_is_not_clipped(create):

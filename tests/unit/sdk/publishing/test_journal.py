@@ -66,4 +66,5 @@ def test_payment_started_by_release_0_11_0_is_found(terms: str, journals: Path) 
 def test_payment_with_a_default_pool_is_found_after_the_network_gets_the_new_market(journals: Path) -> None:
     project = replace(PROJECT, terms=parse_terms(CAPPED.replace("pool = 6000\n", ""), ANY_LIMITS))
     older, account = replace(DEPLOYMENT, release=EIGHTH), Address(b"\x07" * 20)
-    assert open_project_payment(older, account, project).path == open_project_payment(DEPLOYMENT, account, project).path
+    begin_payment(open_project_payment(older, account, project)._path)
+    assert open_project_payment(DEPLOYMENT, account, project).is_begun

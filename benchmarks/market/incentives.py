@@ -1,6 +1,7 @@
 """Compares the reward rules over whole projects: what the best strategies gain, and what honest contributors lose."""
 
 from collections.abc import Iterator
+from dataclasses import replace
 from functools import partial
 from typing import Final, NamedTuple
 
@@ -104,7 +105,7 @@ def iter_owner_rows() -> Iterator[Row]:
         capped = create_noisy_project(losses.sample_proportional, noise)
         best = search(partial(run_owner, capped), rng, candidates=CANDIDATES, known=known)
         known.append(best)
-        cases = (capped.to_earlier_market(RewardRule.LINEAR), PASSIVE), (capped, PASSIVE), (capped, best)
+        cases = (replace(capped, rule=RewardRule.LINEAR), PASSIVE), (capped, PASSIVE), (capped, best)
         costs = [-measure(partial(run_owner, project), genes).mean() for project, genes in cases]
         pay = -measure(partial(run_owner, capped, counts_fees=False), best).mean()
         yield f"{noise:.0%}", *(f"{amount:.3f}" for amount in (*costs, pay))
@@ -139,7 +140,7 @@ def format_profit(run: Run, genes: Array) -> str:
 
 def compare_honest_pay(capped: Project, steps: int) -> str:
     """Let honest models cover nine tenths of the way under both rules, with the same tests."""
-    linear = capped.to_earlier_market(RewardRule.LINEAR)
+    linear = replace(capped, rule=RewardRule.LINEAR)
     linear_pay = capped_pay = 0.0
     wins = misses = 0
     for seed in range(RUNS):

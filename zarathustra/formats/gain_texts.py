@@ -84,11 +84,6 @@ def describe_cumulative_pay(measure: Measure, terms: RewardTerms, ledger: Ledger
     )
 
 
-def name_bound(measure: Measure, bound: int, min_gain: int) -> str:
-    """Name a verdict's `gain_lower_bound`. That of a win may be cumulative, and is then no gain over the champion."""
-    return COUNTED_GAIN if measure.goal is not None and bound >= min_gain else "proven gain"
-
-
 def explain_paid_gain(measure: Measure, *, champion: int, challenger: int, bound: int) -> str:
     """Say why a verdict's bound exceeds the measured gain over the champion; empty if it does not."""
     if measure.goal is None or bound <= max(0, challenger - champion):

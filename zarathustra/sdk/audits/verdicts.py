@@ -177,6 +177,7 @@ async def collect_evidence(
     deployment = reader.deployment
     offer, theirs = await reader.market.fetch_offer(project_id, index), Scores.of(posted.evaluation)
     own_key = _find_own_key(tickets, deployment.chain_id, project_id, offer) if tickets and offer else None
+    funds = await reader.market.fetch_task_funds(project_id, task.k) if task.input.rewards else None
     ours, python_run = None, None
     try:
         request = await _fetch_request(reader, task, deployment.derive_seed(task, header), own_key)
@@ -202,7 +203,9 @@ async def collect_evidence(
         claimed=await _fetch_claim_evidence(reader, project, competition, task, last.block_number),
         checked=competition if competition.is_check(index) else None,
         python_run=python_run,
-        cap=await fetch_cap_evidence(reader, project_id, index, last.block_number),
+        cap=await fetch_cap_evidence(
+            reader, project_id, index, last.block_number, remainder=funds.reserved if funds else None
+        ),
         sale=await _fetch_sale_evidence(reader, project, task, offer) if offer else None,
     )
 
@@ -243,11 +246,17 @@ async def recompute_scores(evaluate: Evaluate, request: EvaluateRequest, theirs:
 
 
 async def fetch_cap_evidence(
-    reader: Reader, project_id: ProjectId, index: SubmissionIndex, settled_at: BlockNumber | None
+    reader: Reader,
+    project_id: ProjectId,
+    index: SubmissionIndex,
+    settled_at: BlockNumber | None,
+    *,
+    remainder: Wei | None = None,
 ) -> CapEvidence | None:
     """Reconstruct the cap at a verdict, or return None if the project has no cap.
 
-    This counts backwards from today's total, because many nodes keep neither old state nor old logs.
+    This counts backwards from today's total, because many nodes keep neither old state nor old logs. `remainder` is
+    the part of the pool that the task reserved, if its market records that.
     """
     project = await reader.market.fetch_stored_project(project_id)
     if project.reward_rule is not RewardRule.CAPPED or settled_at is None:
@@ -256,7 +265,7 @@ async def fetch_cap_evidence(
     since = await search.sum_rewards_since(project_id, index, settled_at)
     if (await reader.market.fetch_stored_project(project_id)).rewards_paid != project.rewards_paid:
         raise Retry(Reason.STALE_HEAD, "the project granted a reward while its events were read")
-    ledger = Ledger(project.baseline_score, project.rewards_paid - since)
+    ledger = Ledger(project.baseline_score, project.rewards_paid - since, remainder)
     return CapEvidence(project, ledger, await search.find_reward(project_id, index, settled_at))
 
 

@@ -82,6 +82,20 @@ async def test_wins_verify_whenever_their_keys_came(market, client, collect, dis
     assert await verify_receipt(client.reader, build_receipt(second), evaluate=evaluate) == {"receipt": "", **ALL_HOLD}
 
 
+async def test_win_that_gets_only_the_rest_of_the_pool_verifies(market, collect):
+    await publish(
+        market, replace(TERMS, max_reward=ETHER // 2, pool=ETHER // 2), artefacts=build_artefacts(), verdict=BASELINE
+    )
+    for loss in (0.75, 0.25):
+        win = await market.commit_and_offer(1, build_model(loss))
+        await market.certify(await assess(market))
+        await market.contributor_market.publish_key(1, win.index, win.key)
+
+    second = await collect(2)
+
+    assert (second.cap.reward, check_evidence(second)) == (ETHER // 4, ALL_HOLD)
+
+
 @pytest.mark.parametrize("rule", [RewardRule.CAPPED, RewardRule.LINEAR])
 async def test_only_its_contributor_can_check_the_scores_of_a_miss_by_price(market, client, collect, tmp_path, rule):
     await publish(market, replace(TERMS, reward_rule=rule), artefacts=build_artefacts(), verdict=BASELINE)

@@ -91,7 +91,7 @@ async def test_pages_api_and_spreadsheet_use_the_owners_unit(tmp_path):
         "/projects/1": [OFFER, "42% of the way"],
         "/projects/1/brief.md": [OFFER, "| goal | loss 0.001000 |", "16 of 32 test batches"],
         "/projects/1/rules": ["at least 0.0006953", "by more than 0.00526"],  # about 1.4 % and 10.5 % of 0.05
-        "/projects/1/submissions/1": ["loss 0.8000 → 0.4000", "proven: at least 0.361"],  # 0.8 × (1 − exp −0.6)
+        "/projects/1/submissions/1": ["loss 0.8000 → 0.4000", "counted: 0.361"],  # 0.8 × (1 − exp −0.6)
         "/projects/1/submissions/5": ["better on average", "rare failure"],
         "/v1/projects/1/submissions/5": ["better on average", "rare failure"],
         "/projects/1/submissions/6": ["by more than 0.00526", ">0.07"],

@@ -43,7 +43,7 @@ x-chain: &chain
 
 services:
   proxy:
-    image: caddy:2.11.2
+    image: caddy:2.11 # it faces the internet, so a pull must bring its latest security fixes
     dns_search: . # otherwise an absent service can resolve to another machine in the host's search domain
     read_only: true
     cap_drop: [ALL]
@@ -187,7 +187,7 @@ services:
 
   prometheus: # evaluates the alerts, if you add `monitoring` to COMPOSE_PROFILES in .env
     profiles: [monitoring]
-    image: prom/prometheus:v3.9.1
+    image: prom/prometheus:v3.17.1
     dns_search: . # otherwise an absent service can resolve to another machine in the host's search domain
     restart: unless-stopped
     logging: *logs
@@ -201,7 +201,7 @@ services:
 
   alert-sender: # Alertmanager. The name `alertmanager` stays free for a service that you may have added.
     profiles: [monitoring]
-    image: prom/alertmanager:v0.28.1
+    image: prom/alertmanager:v0.35.1
     read_only: true
     cap_drop: [ALL]
     security_opt: ["no-new-privileges:true"]

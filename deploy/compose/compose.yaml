@@ -265,7 +265,7 @@ services:
 
   ipfs:
     profiles: [demo]
-    image: ipfs/kubo:v0.42.0
+    image: ipfs/kubo:v0.42.0 # the version whose CIDs the golden tests hold; it is offline, and only the demo uses it
     restart: unless-stopped
     logging: *logs
     command: [daemon, --migrate=true, --offline] # it joins no network
@@ -459,7 +459,7 @@ services:
 
   proxy: # obtains and renews its certificate by itself
     profiles: [tls]
-    image: caddy:2.11.2
+    image: caddy:2.11 # it faces the internet, so a pull must bring its latest security fixes
     dns_search: . # otherwise an absent service can resolve to another machine in the host's search domain
     read_only: true
     cap_drop: [ALL]
@@ -504,7 +504,7 @@ services:
 
   prometheus:
     profiles: [monitoring]
-    image: prom/prometheus:v3.9.1
+    image: prom/prometheus:v3.17.1
     dns_search: . # otherwise an absent service can resolve to another machine in the host's search domain
     restart: unless-stopped
     logging: *logs
@@ -518,7 +518,7 @@ services:
 
   alert-sender: # Alertmanager. The name `alertmanager` stays free for a service that you may have added.
     profiles: [monitoring]
-    image: prom/alertmanager:v0.28.1
+    image: prom/alertmanager:v0.35.1
     read_only: true
     cap_drop: [ALL]
     security_opt: ["no-new-privileges:true"]

@@ -23,7 +23,7 @@ spec:
   securityContext: {runAsNonRoot: true, runAsUser: 65534, seccompProfile: {type: RuntimeDefault}}
   containers:
     - name: prometheus
-      image: prom/prometheus:v3.9.1
+      image: prom/prometheus:v3.17.1
       securityContext: {allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}
       volumeMounts: [{name: configuration, mountPath: /etc/prometheus}]
   volumes: [{name: configuration, configMap: {name: prometheus}}]

@@ -185,7 +185,7 @@ website: # the same for the portal at / and the relayer at /relayer
   parentRefs: []
   requestTimeout: 10m
   annotations: {}
-  proxyImage: "caddy:2.11.2"
+  proxyImage: "caddy:2.11"
 
 networkPolicy:
   enabled: true

@@ -85,7 +85,7 @@ def _draw_signs(rows: int) -> Array:
     """Return each variation's direction for each row, which stands for a hash of the row."""
     signs = (2 * np.random.default_rng(0).integers(0, 2, (MAX_ENTRIES, rows), np.int8) - 1).astype(np.float32)
     signs[1] = -signs[0]  # an invitee with two entries tries both directions
-    return signs
+    return np.asarray(signs)
 
 
 @cache

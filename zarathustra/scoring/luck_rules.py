@@ -182,7 +182,7 @@ def _find_scaling(rows: PredictedRows, logits: Columns) -> Columns:
 
 
 def _center_rows(logits: Columns) -> Columns:
-    return logits - sum_columns(logits) / logits.shape[1]
+    return np.asarray(logits - sum_columns(logits) / logits.shape[1])
 
 
 def _fit_classes(rows: PredictedRows, logits: Columns) -> _Fit:

@@ -268,7 +268,7 @@ zarathustra submission resume --wait
 `zarathustra project show {project_id}` tells you whether claims are open.
 
 The command downloads the test set and scores your entry locally, bit for bit as operators will. If the entry does
-not beat the baseline, you are done and pay nothing. If it does, the command claims the gain with the bond, waits
+not gain enough to win, you are done and pay nothing. If it does, the command claims the gain with the bond, waits
 for your turn, and then reveals the entry, or takes the refund if a better claim wins. Leave it running: when your
 turn comes you have {turn} to reveal. It is safe to stop it and run it again.
 

@@ -478,7 +478,7 @@ abstract contract MarketTest is Test {
         bool isBaseline = project.head == 0; // has no bond and no reward
         if (!isBaseline) sum += pending * project.bond;
         if (statusOf(id, project.head) != SubmissionStatus.EVALUATING) return sum;
-        return sum + project.fee + (isBaseline ? 0 : project.maxReward);
+        return sum + project.fee + project.reserved;
     }
 
     function creditedIn(address money) internal view returns (uint256 sum) {

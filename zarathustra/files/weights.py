@@ -267,12 +267,14 @@ def _decode_model(saved: SavedModel, other_files: Mapping[str, Any], part: str |
 
 
 def _needs_conversion(content: bytes) -> bool:
-    """Return whether a safetensors file needs renaming or casting. A corrupt file is left for validation to reject."""
-    shapes = _read_shapes(content)
+    """Return whether a safetensors file needs renaming or casting. Raises Invalid if it is damaged."""
+    shapes = find_shapes(content)
     try:
         tensors = read_tensors(content, shapes, DTYPES)
     except Invalid as error:
-        return error.reason is Reason.BAD_SHAPE
+        if error.reason is not Reason.BAD_SHAPE:
+            raise
+        return True
     return () in shapes.values() or _strip_wrapper_prefixes(shapes) != list(shapes) or bool(_list_averages(tensors))
 
 

@@ -103,6 +103,12 @@ def test_valid_safetensors_file_is_read_unchanged(path: Path) -> None:
     assert read_parameters(path) == path.read_bytes()
 
 
+def test_truncated_safetensors_file_is_refused(tmp_path: Path) -> None:
+    (tmp_path / "model.safetensors").write_bytes(encode_model(MODULE)[:-4])
+    with pytest.raises(Invalid, match="cut off"):
+        encode_model(tmp_path / "model.safetensors")
+
+
 class Wrapped(torch.nn.Module):
     def __init__(self) -> None:
         super().__init__()

@@ -1,7 +1,7 @@
 """Lists the categories of a column, and reports values that are merged, or that a reader might expect to be."""
 
 from collections import Counter, defaultdict
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from typing import Final
 
 import numpy as np
@@ -9,11 +9,13 @@ import numpy as np
 from zarathustra.formats.metadata import clean_text
 from zarathustra.formats.preprocessing import (
     Array,
+    Target,
     fold_text,
     list_case_sensitive,
     match_categories,
     normalize_category,
 )
+from zarathustra.formats.preprocessing.file import is_spelling
 
 MAX_EXACT: Final = 2**53  # float64 holds every integer below this
 MANY_MERGED: Final = 0.05  # of a column's distinct values; among a million measurements, fewer collide by chance
@@ -31,6 +33,12 @@ def list_categories(values: Array) -> tuple[str, ...]:
     if values.dtype != object:
         return tuple(str(one + 0).removesuffix(".0") for one in np.unique(values).tolist())  # + 0 turns -0.0 into 0.0
     return tuple(sorted(clean_text(found[0]) for found in _group_spellings(values, normalize_category)))
+
+
+def build_target(name: str, classes: tuple[str, ...], spellings: Mapping[str, str]) -> Target:
+    """Return a target that remembers the host's own texts for its classes."""
+    pairs = tuple((one, spellings[one]) for one in classes if one in spellings and is_spelling(one, spellings[one]))
+    return Target(name, classes, spellings=pairs)
 
 
 def list_input_categories(values: Array) -> tuple[str, ...]:

@@ -9,7 +9,8 @@ from typing import Final
 
 import numpy as np
 
-from zarathustra.datasets.tables.table import Table, clean_text, refuse
+from zarathustra.core.cell_text import clean_text
+from zarathustra.datasets.tables.table import Table, refuse
 from zarathustra.formats.preprocessing import Array
 
 _SPLIT: Final = re.compile(

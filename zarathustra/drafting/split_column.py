@@ -11,6 +11,7 @@ from typing import Any, Final
 import numpy as np
 import pyarrow as pa
 
+from zarathustra.core.cell_text import clean_text
 from zarathustra.core.errors import Invalid
 from zarathustra.core.formatting.spreadsheets import escape_cell, unescape_cell
 from zarathustra.core.reasons import Reason
@@ -21,7 +22,7 @@ from zarathustra.datasets.splits import Split, count_max_leaderboard_rows
 from zarathustra.datasets.tables.arrow_types import convert_to_text, convert_typed
 from zarathustra.datasets.tables.decimal_marks import infer_decimal_mark
 from zarathustra.datasets.tables.formulas import escape_table, looks_escaped
-from zarathustra.datasets.tables.table import SPLIT_COLUMN, Request, Table, clean_text, fold_name, refuse
+from zarathustra.datasets.tables.table import SPLIT_COLUMN, Request, Table, fold_name, refuse
 from zarathustra.datasets.tables.writing import encode_csv, encode_parquet, fits_csv, infer_types
 from zarathustra.drafting.options import ID, Options
 from zarathustra.drafting.row_identity import combine_hashes, number_equal_rows

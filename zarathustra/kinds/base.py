@@ -251,7 +251,7 @@ class MediaKind[M: Media](RowKind[M]):
     def decode_rows(self, inputs: Array, targets: Array) -> Columns:
         """Turn a data set's tensors back into raw columns."""
         target = self.fitted.target
-        labels = np.array(target.classes, object)[targets] if target.classes else targets
+        labels = np.array(target.exact_classes, object)[targets] if target.classes else targets
         return {self.fitted.name: self.decode_inputs(inputs), target.name: labels}
 
 

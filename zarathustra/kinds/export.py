@@ -77,7 +77,7 @@ def export_pipeline(architecture: Architecture, tensors: Tensors, preprocessing:
         return graph.serialize(properties)
     logits = graph.add("Reshape", output, [SAME, size])
     _add_class_outputs(graph, target, graph.add("Pad", logits, [0, 1, 0, 0]) if size == 1 else logits)
-    return graph.serialize({**properties, "classes": json.dumps(target.classes, ensure_ascii=False)})
+    return graph.serialize({**properties, "classes": json.dumps(target.exact_classes, ensure_ascii=False)})
 
 
 def _add_model(graph: GraphBuilder, architecture: Architecture, tensors: Tensors, inputs: list[str]) -> list[str]:
@@ -101,7 +101,7 @@ def _add_regression_outputs(graph: GraphBuilder, preprocessing: Supervised, outp
 
 
 def _add_class_outputs(graph: GraphBuilder, target: Target, logits: str) -> None:
-    names = graph.add("Gather", np.array(target.classes, object), graph.add("ArgMax", logits, axis=1, keepdims=0))
+    names = graph.add("Gather", np.array(target.exact_classes, object), graph.add("ArgMax", logits, axis=1, keepdims=0))
     graph.add_output(target.name, names, object, doc="most likely class")
     probabilities = graph.add("Softmax", logits, axis=1)
     graph.add_output("probabilities", probabilities, np.float32, [len(target.classes)], doc="one for each class")

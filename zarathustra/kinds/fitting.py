@@ -1,12 +1,12 @@
 """Recognizes the kind of the training rows, fits its preprocessing on them, and encodes them."""
 
 from collections import Counter
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from typing import Final
 
 from zarathustra.core.errors import Invalid
 from zarathustra.core.limits import MAX_DATA_BYTES
-from zarathustra.datasets.categories import compare_spellings, list_categories
+from zarathustra.datasets.categories import build_target, compare_spellings, list_categories
 from zarathustra.datasets.features import (
     HEADER_BYTES,
     EncodingOptions,
@@ -66,7 +66,7 @@ def fit_features(
     if len(rows) > 2 * PROBE_ROWS:  # sample first: fitting and encoding a million wide rows would take gigabytes
         kept = rows[-_count_max_rows(table, rows[-PROBE_ROWS:], rules) :]
     columns = take_rows(table.columns, kept)
-    target = _fit_target(table.target, columns[table.target], has_classes=has_classes)
+    target = _fit_target(table.target, columns[table.target], table.spellings, has_classes=has_classes)
     fitted = _fit_inputs(table, columns, target, rules=rules, notes=notes)
     if columns[table.target].dtype == object:
         for topic, text in compare_spellings(target.name, columns[table.target], target.classes).items():
@@ -109,11 +109,13 @@ def _validate_names(names: Sequence[str]) -> None:
         raise refuse(f"two columns are named {name!r} once white space and control characters are removed: rename one")
 
 
-def _fit_target(name: str, values: Array, *, has_classes: bool) -> Target:
+def _fit_target(name: str, values: Array, spellings: Mapping[str, str], *, has_classes: bool) -> Target:
     name = clean_text(name)
     classes = list_categories(values) if has_classes else ()
     if len(classes) == 1 or (not has_classes and values.min() == values.max()):
         raise refuse(f"the target {name!r} is the same in all training rows: there is nothing to learn")
     if len(classes) > MAX_CLASSES:
         raise refuse(f"the target {name!r} has {len(classes):,} distinct values: too many classes", limit=MAX_CLASSES)
-    return Target(name, classes) if has_classes else Target(name, (), *compute_mean_and_std(name, values))
+    if has_classes:
+        return build_target(name, classes, spellings)
+    return Target(name, (), *compute_mean_and_std(name, values))

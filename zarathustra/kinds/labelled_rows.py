@@ -77,7 +77,7 @@ def _join_test_table(
     sample_ids = load_template(setup, metric, spec.open_architecture, files[SAMPLE_SUBMISSION]).ids
     ids = [unescape_cell(sample_ids[number]) for number in arrays[INPUT][:, 0].tolist()]
     targets = arrays[TARGET].reshape(len(ids), -1)[:, 0]
-    labels = np.array(setup.target.classes, object)[targets] if setup.target.classes else targets
+    labels = np.array(setup.target.exact_classes, object)[targets] if setup.target.classes else targets
     for raw in _iter_tables(files, "test"):
         if has_columns(raw.cells.column_names, setup.id_columns):
             positions = {text: row for row, text in enumerate(join_columns(raw, setup.id_columns))}

@@ -27,7 +27,10 @@ pytestmark = pytest.mark.usefixtures("short_boosting")
 ROWS = 400
 HARMLESS = [*"a'\",; \t\n\r\\#é\u200b\u00a0\uff21😀", "e\u0301", "ខ្ញុំ", "NA", "007", "1.10", ', "', "\r\n"]
 FORMULAS = [*"=+-@\uff1d\x1b\x1a", "'-", "''=", ";-0.93", "\n- ", "\x1b[1m"]
-CLASSES = {False: ["café", "'tis", 'a, "b"'], True: ["-5 to 0", "'-5 to 0", "=a"]}
+CLASSES = {
+    False: ["cafe\u0301", "'tis", 'a,  "b"', "ខ្ញុំ\u200bអ្នក"],
+    True: ["-5 to 0", "'-5 to 0", "=a", "two\nlines", "ខ្ញុំ\u200bអ្នក"],
+}
 CASES = [(0, False), (1, True), (2, True)]
 
 
@@ -80,7 +83,7 @@ def test_entrants_get_the_hosts_cells(tmp_path, seed, has_formulas):
     entry["label"] = entry["id"].map(table.set_index("id")["label"])
     entry[::-1].to_csv(path := tmp_path / "entry.csv", index=False)
     codes = read_predictions(path, template).ravel()
-    assert [template.setup.target.classes[code] for code in codes] == entry["label"].tolist()
+    assert [template.setup.target.exact_classes[code] for code in codes] == entry["label"].tolist()
     model = convert_predictions(path, template)
     restored = restore_predictions(draft.artefacts.spec, attachments["sample_submission.csv"], model)
     pd.testing.assert_frame_equal(pd.read_csv(io.BytesIO(restored)), entry)

@@ -136,3 +136,23 @@ def test_edited_preprocessing_file_is_linked_by_its_new_cid(tmp_path: Path) -> N
     assert edited != saved.preprocessing
     (folder / "preprocessing.json").write_bytes(edited)
     assert parse_metadata(load_artefacts(folder).metadata).preprocessing_cid == compute_cid(edited)
+
+
+def encode_with_spellings(spellings: dict[str, object]) -> bytes:
+    target = {"name": "y", "classes": ["a b", "c"]}
+    table = {"kind": "table", "raw": True, "columns": [{"type": "number", "name": "x"}], "target": target}
+    return json.dumps({"format": "preprocessing/5", **table, "spellings": spellings}).encode()
+
+
+def test_prediction_has_the_hosts_spelling_of_its_class() -> None:
+    parsed = parse_preprocessing(encode_with_spellings({"a b": "a\nb"}))
+
+    assert parsed.target.classes == ("a b", "c")
+    assert decode_target(parsed.target, np.eye(2)).tolist() == ["a\nb", "c"]
+    assert parse_preprocessing(encode_preprocessing(parsed)) == parsed
+
+
+@pytest.mark.parametrize("spellings", [{"d": "d "}, {"c": "a b"}, {"a b": "a\x1bb"}, {"c": 1}])
+def test_spelling_must_be_its_class_without_control_codes(spellings: dict[str, object]) -> None:
+    with pytest.raises(Invalid, match="a spelling"):
+        parse_preprocessing(encode_with_spellings(spellings))

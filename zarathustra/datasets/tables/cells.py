@@ -7,8 +7,9 @@ from typing import Final
 import numpy as np
 from numpy.typing import NDArray
 
+from zarathustra.core.cell_text import clean_text
 from zarathustra.datasets.tables.dates import is_date, parse_clock, require_dates
-from zarathustra.datasets.tables.table import Ambiguity, Avoidable, Cell, clean_text, refuse
+from zarathustra.datasets.tables.table import Ambiguity, Avoidable, Cell, refuse
 
 # These mean "no value" among numbers and dates. In a text column only an empty cell does.
 MISSING: Final = frozenset(

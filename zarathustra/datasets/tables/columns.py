@@ -8,6 +8,7 @@ from collections import Counter
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 from functools import cached_property
+from operator import itemgetter
 from typing import Any, Final
 
 import numpy as np
@@ -15,6 +16,7 @@ import pyarrow as pa
 import pyarrow.compute as pc
 from numpy.typing import NDArray
 
+from zarathustra.core.cell_text import clean_text
 from zarathustra.core.errors import Invalid
 from zarathustra.datasets.tables.arrow_types import convert_to_text, convert_typed, is_moment
 from zarathustra.datasets.tables.cells import (
@@ -38,7 +40,6 @@ from zarathustra.datasets.tables.table import (
     Kind,
     RawTable,
     Table,
-    clean_text,
     find_column,
     refuse,
     sample_row_mask,
@@ -46,6 +47,7 @@ from zarathustra.datasets.tables.table import (
 from zarathustra.formats.preprocessing import UNIX
 
 SAMPLE: Final = 1_000  # cells from which a column's type is inferred
+MAX_SPELLINGS: Final = 2**16  # a target with more distinct texts holds numbers
 HEAD_CELLS: Final = 64  # these are tried first, which usually saves a pass over the column
 # A numeric column with few distinct values and several non-numbers, such as 0, 1, 2 and "3+", is categorical.
 MAX_LEVELS, MIN_WORDS = 64, 5
@@ -93,7 +95,18 @@ def build_table(
         row = int(np.argmin(known))
         notes["without target"] += f", such as {str(raw.cells[target][row])[:20]!r} on line {raw.lines[row]}"
     columns = table.columns if known.all() else {name: one[known] for name, one in table.columns.items()}
-    return replace(table, columns=columns, target=target, notes=notes, lines=raw.lines[known])
+    spellings = find_spellings(raw.cells[target])
+    return replace(table, columns=columns, target=target, notes=notes, lines=raw.lines[known], spellings=spellings)
+
+
+def find_spellings(column: pa.ChunkedArray) -> dict[str, str]:
+    """Return the most frequent text of each class that reading changes, by its cleaned text."""
+    if column.type != "string" or pc.count_distinct(column).as_py() > MAX_SPELLINGS:
+        return {}
+    counted = sorted(pc.value_counts(column.drop_null()).to_pylist(), key=itemgetter("counts", "values"))
+    spellings = {clean_text(entry["values"]): entry["values"] for entry in counted}
+    # A space after a CSV file's comma is no part of the class.
+    return {name: text for name, text in spellings.items() if text.strip(" ") != name}
 
 
 def _has_booleans(column: pa.ChunkedArray) -> bool:

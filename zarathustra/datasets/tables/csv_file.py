@@ -19,6 +19,7 @@ import pyarrow.compute as pc
 from numpy.typing import NDArray
 from pyarrow import csv as arrow_csv
 
+from zarathustra.core.cell_text import clean_text
 from zarathustra.core.decoding import convert_to_utf8, count_line_breaks
 from zarathustra.datasets.tables.cells import MOST, POINT
 from zarathustra.datasets.tables.formulas import is_safe_in_spreadsheets, looks_escaped, unescape_table
@@ -31,7 +32,7 @@ from zarathustra.datasets.tables.layout import (
     repair_header,
     select_data,
 )
-from zarathustra.datasets.tables.table import SPLIT_COLUMN, RawTable, Request, clean_text, refuse
+from zarathustra.datasets.tables.table import SPLIT_COLUMN, RawTable, Request, refuse
 from zarathustra.files.memory import CELL_BYTES, COLUMN_BYTES, ROW_BYTES, UNPACK, require_allowance
 
 DELIMITERS: Final = (",", ";", "\t", "|", " ")

@@ -9,8 +9,9 @@ from typing import Final
 import numpy as np
 import pyarrow.compute as pc
 
+from zarathustra.core.cell_text import clean_text
 from zarathustra.datasets.tables.cells import is_number
-from zarathustra.datasets.tables.table import RawTable, Request, clean_names, clean_text, fold_name, refuse
+from zarathustra.datasets.tables.table import RawTable, Request, clean_names, fold_name, refuse
 
 HEAD_ROWS: Final = 200  # rows that are searched for the header and the delimiter
 MAX_FOOTER_ROWS: Final = 10

@@ -1,18 +1,17 @@
 """Types that all table readers share: the column selection, the unparsed table, and the parsed table."""
 
-import re
 from collections import Counter
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from importlib import import_module
 from pathlib import Path
 from typing import Any, Final, Literal, Self
-from unicodedata import normalize
 
 import numpy as np
 import pyarrow as pa
 from numpy.typing import NDArray
 
+from zarathustra.core.cell_text import clean_text
 from zarathustra.core.decoding import EXCEL_ADVICE, NotUnicodeError
 from zarathustra.core.errors import Invalid
 from zarathustra.core.formatting.spreadsheets import unescape_cell
@@ -23,8 +22,6 @@ MAX_CELLS: Final = 24_000_000  # more than a training set and a test set can hol
 MAX_NAMES_SHOWN: Final = 20
 INDEX_COLUMNS: Final = ("column 1", "Unnamed: 0")  # the unnamed index that pandas and R write, as we and pandas read it
 SPLIT_COLUMN: Final = "zarathustra_split"
-INVISIBLE: Final = re.compile("[\0-\x08\x0e-\x1b\x7f-\x84\x86-\x9f\u00ad\u200b\u200e\u200f\u202a-\u202e\u2060\ufeff]")
-FULL_WIDTH: Final = {0xFF01 + offset: 0x21 + offset for offset in range(94)}  # ASCII as Japanese keyboards type it
 
 Kind = Literal["number", "date", "days", "text"]  # "days": dates, or float32 days since 2000-01-01
 Cell = tuple[int, str]  # line number and text
@@ -60,7 +57,7 @@ class Table:
     and `dates` maps each date column to the order of its fields ("ymd", "dmy" or "mdy"), or to "unix". `text` names the
     only input column, if it holds sentences. `units` has the currency or percent sign of numeric columns. A table
     for training has the `lines` of its `RawTable`, and `subsets` if it came with its own split. A folder's table has
-    the path of each row in `files`.
+    the path of each row in `files`. `spellings` has the file's own text for each cleaned text of the target.
     """
 
     columns: Mapping[str, NDArray[Any]]
@@ -74,6 +71,7 @@ class Table:
     lines: NDArray[np.int64] = field(default_factory=lambda: np.empty(0, np.int64), compare=False)
     subsets: NDArray[np.int64] | None = field(default=None, compare=False)
     files: Sequence[str] = field(default=(), compare=False)
+    spellings: Mapping[str, str] = field(default_factory=dict, compare=False)
 
 
 @dataclass(frozen=True)
@@ -161,13 +159,6 @@ def fold_name(name: str) -> str:
 def clean_names(names: Sequence[str]) -> list[str]:
     """Return cleaned column names. An unnamed column is named after its position."""
     return [clean_text(name) or f"column {number}" for number, name in enumerate(names, start=1)]
-
-
-def clean_text(text: str) -> str:
-    """Normalize Unicode and whitespace, and remove invisible characters."""
-    if not (text.isascii() and text.isprintable()):
-        text = normalize("NFC", INVISIBLE.sub("", text).translate(FULL_WIDTH))
-    return " ".join(text.split())
 
 
 def sample_row_mask(rows: int, limit: int) -> NDArray[np.bool_]:

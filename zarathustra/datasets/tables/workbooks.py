@@ -10,6 +10,7 @@ from typing import Any, Final
 import numpy as np
 import pyarrow as pa
 
+from zarathustra.core.cell_text import clean_text
 from zarathustra.datasets.tables import workbook_process
 from zarathustra.datasets.tables.arrow_types import build_column, format_value
 from zarathustra.datasets.tables.layout import (
@@ -21,7 +22,7 @@ from zarathustra.datasets.tables.layout import (
     select_data,
 )
 from zarathustra.datasets.tables.reader_scripts import run_reader
-from zarathustra.datasets.tables.table import RawTable, Request, clean_text, import_optional, refuse
+from zarathustra.datasets.tables.table import RawTable, Request, import_optional, refuse
 from zarathustra.files.memory import build_expansion_error, compute_allowance
 
 Rows = Sequence[tuple[int, list[Any]]]  # row numbers and typed values

@@ -9,6 +9,7 @@ from unicodedata import normalize
 import numpy as np
 from numpy.typing import NDArray
 
+from zarathustra.core import cell_text
 from zarathustra.core.errors import Invalid
 from zarathustra.core.formatting.spreadsheets import unescape_cell
 from zarathustra.core.reasons import Reason
@@ -82,7 +83,7 @@ def is_unscaled(preprocessing: Preprocessing) -> bool:
 def decode_target(target: Target, outputs: Array) -> Array:
     """Turn model outputs (rows × outputs) into class names, or into numbers in the target's own unit."""
     if target.classes:
-        names: Array = np.array(target.classes, object)[outputs.argmax(axis=1)]
+        names: Array = np.array(target.exact_classes, object)[outputs.argmax(axis=1)]
         return names
     return outputs.reshape(len(outputs)).astype(np.float64) * target.scale + target.mean
 
@@ -170,7 +171,11 @@ def _build_matcher(categories: tuple[str, ...]) -> Callable[[object], int]:
     def match(value: object) -> int:
         if not isinstance(value, str):
             return numbers.get(value, -1)
-        name = normalize_category(value)
+        code = match_text(value)
+        return code if code >= 0 else match_text(cell_text.clean_text(value))  # a model's own labels passed no reader
+
+    def match_text(text: str) -> int:
+        name = normalize_category(text)
         return exact.get(name, folded.get(name.casefold(), unescaped.get(unescape_cell(name), -1)))
 
     known: dict[object, int] = {one: match(one) for one in categories}

@@ -46,7 +46,9 @@ It also describes a competition whose entries are files of predictions. Several 
 
 `preprocessing/4` is only for those, and adds further columns of the id: `"id": "city", "other_ids": ["year", "week"]`.
 
-Files are written as `preprocessing/3`, or as `preprocessing/4` if they have `other_ids`.
+`preprocessing/5` adds the host's own text for each class that has a cleaned name: `"spellings": {"a b": "a\\nb"}`.
+
+Files are written as `preprocessing/3`, unless they have `other_ids` or `spellings`.
 
 No evaluation reads this file. A project's metadata links to it.
 """
@@ -60,6 +62,7 @@ from typing import Any, Final
 
 import numpy as np
 
+from zarathustra.core import cell_text
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.formats.evaluators.numbers import MAX_BOUND
@@ -91,12 +94,14 @@ FORMAT: Final = "preprocessing/1"
 RAW_FORMAT: Final = "preprocessing/2"
 FORMAT_3: Final = "preprocessing/3"
 FORMAT_4: Final = "preprocessing/4"
+FORMAT_5: Final = "preprocessing/5"
 MAX_BYTES: Final = 16 * 1024 * 1024
 MAX_FEATURES: Final = 65_536  # a hostile file could otherwise make each row of a prediction take gigabytes
 MAX_CODES: Final = 2**24  # float32 holds every integer up to here; MAX_BYTES is reached first
 MAX_SENTENCE_TOKENS: Final = 8_192
 WHOLE_NUMBER: Final = re.compile(r"0|-?[1-9][0-9]{0,15}")
 SURROGATE: Final = re.compile("[\ud800-\udfff]")  # JSON can escape one, but UTF-8 cannot hold it
+CONTROL_CODE: Final = re.compile("[\0-\x08\x0b\x0c\x0e-\x1f\x7f-\x9f\ud800-\udfff]")  # all but tabs and line breaks
 SHA256: Final = re.compile(r"[0-9a-f]{64}")
 DATE_ORDERS: Final = ("", "ymd", "dmy", "mdy", UNIX)  # empty: the training file stored dates, not text
 
@@ -126,6 +131,8 @@ def encode_preprocessing(preprocessing: Preprocessing) -> bytes:
             head = {"kind": "table", "raw": is_raw or None, "decimal": fields["decimal"]}
             roles = {key: fields.get(key) or None for key in ("other_targets", "group", "weight")}
             document = _drop_none({**head, "columns": _describe_columns(preprocessing), "target": target, **roles})
+    if not isinstance(preprocessing, TextPreprocessing) and (spellings := preprocessing.target.spellings):
+        name, document = FORMAT_5, document | {"spellings": dict(spellings)}
     return (json.dumps({"format": name, **document}, ensure_ascii=False, indent=1) + "\n").encode()
 
 
@@ -160,7 +167,25 @@ def _drop_none(fields: Mapping[str, Any]) -> dict[str, Any]:
 def parse_preprocessing(raw: bytes) -> Preprocessing:
     """Parse and validate a preprocessing file. Raises Invalid with the reason if it is rejected."""
     document = parse_object(raw, max_bytes=MAX_BYTES)
-    if (name := document.pop("format", None)) in (FORMAT_3, FORMAT_4) and document.get("kind") == "predictions":
+    if (name := document.pop("format", None)) != FORMAT_5:
+        return _parse_document(document, name)
+    spellings = expect_object(document.pop("spellings", None), "spellings")
+    parsed = _parse_document(document, FORMAT_4 if "other_ids" in document else FORMAT_3)
+    if isinstance(parsed, TextPreprocessing) or not spellings.keys() <= set(parsed.target.classes):
+        raise Invalid(Reason.BAD_JSON, "a spelling belongs to no class")
+    pairs = tuple((name, text) for name, text in spellings.items() if isinstance(text, str) and is_spelling(name, text))
+    if len(pairs) < len(spellings):
+        raise Invalid(Reason.BAD_JSON, "a spelling differs from its class, or has a control code")
+    return replace(parsed, target=replace(parsed.target, spellings=pairs))
+
+
+def is_spelling(name: str, text: str) -> bool:
+    """Return whether a text may stand for a class in files. `predict` prints it, so it cannot control a terminal."""
+    return cell_text.clean_text(text) == name and not CONTROL_CODE.search(text)
+
+
+def _parse_document(document: dict[str, object], name: object) -> Preprocessing:
+    if name in (FORMAT_3, FORMAT_4) and document.get("kind") == "predictions":
         return _parse_prediction_files(document, has_other_ids=name == FORMAT_4)
     if name not in (FORMAT, RAW_FORMAT, FORMAT_3):
         raise Invalid(Reason.BAD_FORMAT, f"format is not {FORMAT}, {RAW_FORMAT} or {FORMAT_3}")

@@ -85,12 +85,23 @@ class RawColumn:
 
 @dataclass(frozen=True)
 class Target:
-    """The column to predict. A model outputs one logit per class, or `(value − mean) / scale` for regression."""
+    """The column to predict. A model outputs one logit per class, or `(value − mean) / scale` for regression.
+
+    The names in `classes` are safe to print, and to write into a script. `spellings` pairs such a name with the host's
+    own text, if that has a line break, repeated spaces or an invisible character.
+    """
 
     name: str
     classes: tuple[str, ...] = ()
     mean: float = 0.0
     scale: float = 1.0
+    spellings: tuple[tuple[str, str], ...] = ()
+
+    @property
+    def exact_classes(self) -> tuple[str, ...]:
+        """The classes as the host wrote them, for tables and predictions."""
+        spellings = dict(self.spellings)
+        return tuple(spellings.get(name, name) for name in self.classes)
 
 
 class _Roles:

@@ -17,6 +17,7 @@ import numpy as np
 import pyarrow as pa
 import pyarrow.compute as pc
 
+from zarathustra.core.cell_text import clean_text
 from zarathustra.core.errors import Invalid
 from zarathustra.core.findings import Finding, Rule
 from zarathustra.core.formatting.sentences import join_names
@@ -24,16 +25,7 @@ from zarathustra.datasets.features import Rows, format_count
 from zarathustra.datasets.sources import MAX_TABLE_BYTES, read_cells
 from zarathustra.datasets.tables.cells import COMMA, TWO_MEANINGS
 from zarathustra.datasets.tables.columns import parse_columns
-from zarathustra.datasets.tables.table import (
-    INDEX_COLUMNS,
-    Avoidable,
-    RawTable,
-    Request,
-    Table,
-    clean_text,
-    find_column,
-    refuse,
-)
+from zarathustra.datasets.tables.table import INDEX_COLUMNS, Avoidable, RawTable, Request, Table, find_column, refuse
 from zarathustra.formats.metrics import Metric
 from zarathustra.formats.open_architecture import MAX_OUTPUT, OpenArchitecture
 from zarathustra.formats.preprocessing import Array, PredictionFiles

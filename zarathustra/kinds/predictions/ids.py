@@ -11,13 +11,14 @@ from typing import Any, Final
 
 import numpy as np
 
+from zarathustra.core.cell_text import clean_text
 from zarathustra.core.errors import Invalid
 from zarathustra.core.formatting.spreadsheets import unescape_cell
 from zarathustra.datasets.features import Rows
 from zarathustra.datasets.tables.arrow_types import convert_to_text, is_moment
 from zarathustra.datasets.tables.columns import parse_columns
 from zarathustra.datasets.tables.dates import DAY, is_date, require_dates
-from zarathustra.datasets.tables.table import Kind, RawTable, clean_text, find_column, fold_name, refuse
+from zarathustra.datasets.tables.table import Kind, RawTable, find_column, fold_name, refuse
 from zarathustra.formats.preprocessing import Array
 
 SEPARATOR: Final = "\t"  # joins the cells of an id of several columns; no cleaned cell contains it

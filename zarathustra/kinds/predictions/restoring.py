@@ -32,7 +32,7 @@ def restore_predictions(spec: ProjectSpec, sample: bytes, model: bytes) -> bytes
 
 
 def _format_outputs(template: Template, outputs: Array) -> list[list[str]]:
-    classes = np.array(template.setup.target.classes, object)
+    classes = np.array(template.setup.target.exact_classes, object)
     match template.form:
         case Form.NUMBER:
             cells: Array = outputs.astype(np.float32)

@@ -4,7 +4,7 @@ import json
 from collections.abc import Iterator
 from typing import Any
 
-from zarathustra.datasets.tables.table import FULL_WIDTH, INVISIBLE, clean_text
+from zarathustra.core.cell_text import FULL_WIDTH, INVISIBLE, clean_text
 from zarathustra.formats.preprocessing import SentencePreprocessing
 from zarathustra.formats.preprocessing.sentences import MAX_TOKEN_CHARACTERS, parse_tokenizer
 

@@ -7,11 +7,12 @@ from typing import Final
 
 import numpy as np
 
+from zarathustra.core.cell_text import clean_text
 from zarathustra.core.decoding import NotUnicodeError, decode_leniently, decode_unicode
 from zarathustra.core.limits import MAX_DATA_BYTES
 from zarathustra.datasets.class_folders import describe_skipped, find_classes, list_empty_classes, list_files, name_rows
 from zarathustra.datasets.containers import read_unpacked
-from zarathustra.datasets.tables.table import Table, clean_text, explain_encoding_error, refuse
+from zarathustra.datasets.tables.table import Table, explain_encoding_error, refuse
 from zarathustra.formats.preprocessing import TEXT, Array
 from zarathustra.kinds.images.files import IMAGE_ENDINGS
 

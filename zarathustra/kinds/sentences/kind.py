@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
+from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
@@ -63,7 +64,7 @@ class SentenceKind(MediaKind[SentencePreprocessing]):
     def fit(table: Table, inputs: Columns, target: Target, rules: EncodingOptions, notes: dict[str, str]) -> Supervised:
         from zarathustra.kinds.sentences.fitting import fit_sentences
 
-        name, unscaled = str(table.text), Target(target.name, target.classes)
+        name, unscaled = str(table.text), replace(target, mean=0.0, scale=1.0)
         return fit_sentences(clean_text(name), inputs[name], unscaled, rules.tokenizer, notes)
 
     @property

@@ -21,7 +21,8 @@ def unpack_sentences(fitted: SentencePreprocessing, content: bytes) -> Columns:
 
 
 def pack_sentences(fitted: SentencePreprocessing, texts: Array, targets: Array) -> bytes:
-    labels = pa.DictionaryArray.from_arrays(targets, fitted.target.classes) if fitted.target.classes else targets
+    classes = fitted.target.exact_classes
+    labels = pa.DictionaryArray.from_arrays(targets, classes) if classes else targets
     table = pa.table([pa.array(texts, pa.large_string()).fill_null(""), labels], [fitted.name, fitted.target.name])
     file = BytesIO()
     parquet.write_table(table, file, compression="zstd")

@@ -76,7 +76,7 @@ def choose_file_name(table: Tabular) -> str:
     """Return the name of the file with a table's training rows."""
     if isinstance(table, RawPreprocessing):
         return PARQUET
-    labels = chain(*map(list_labels, table.columns), table.target.classes)
+    labels = chain(*map(list_labels, table.columns), table.target.exact_classes)
     return PARQUET if any(map(is_unsafe_cell, chain(_list_names(table), labels))) else CSV
 
 
@@ -121,7 +121,7 @@ def _write_parquet(table: RawPreprocessing, arrays: Mapping[str, Array]) -> byte
     for tensor, name in list_extra_columns(table).items():
         rows = rows.append_column(name, pa.array(arrays[tensor]))
     for name, values in zip(targets, arrays[TARGET].reshape(len(rows), len(targets)).T, strict=True):
-        rows = rows.append_column(name, _to_arrow(values, table.target.classes))
+        rows = rows.append_column(name, _to_arrow(values, table.target.exact_classes))
     file = BytesIO()
     parquet.write_table(rows, file, dictionary_pagesize_limit=2 * MAX_BYTES)  # so that no row repeats a label
     return file.getvalue()
@@ -134,7 +134,7 @@ def _list_names(table: TablePreprocessing) -> list[str]:
 
 def _decode_rows(table: TablePreprocessing, arrays: Mapping[str, Array]) -> pa.Table:
     inputs, targets = arrays[INPUT], arrays[TARGET]
-    labels = [*map(list_labels, table.columns), table.target.classes]
+    labels = [*map(list_labels, table.columns), table.target.exact_classes]
     if len(targets) * sum(max((len(label.encode()) for label in one), default=0) for one in labels) > MAX_LABEL_BYTES:
         raise Invalid(Reason.OVERSIZE, "the table would be too large", limit=MAX_LABEL_BYTES)
     ends = np.cumsum([len(column.features) for column in table.columns])
@@ -142,7 +142,7 @@ def _decode_rows(table: TablePreprocessing, arrays: Mapping[str, Array]) -> pa.T
     columns += [pa.array(arrays[tensor]) for tensor in list_extra_columns(table)]
     target = table.target
     if target.classes:
-        columns.append(_decode_labels(targets.astype(np.int64), target.classes))
+        columns.append(_decode_labels(targets.astype(np.int64), target.exact_classes))
     else:
         columns.append(pa.array(_decode_numbers(targets, target.mean, target.scale)))
     return pa.table(columns, names=_list_names(table))

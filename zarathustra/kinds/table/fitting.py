@@ -76,7 +76,7 @@ def fit_table(table: Table, inputs: Columns, target: Target, rules: EncodingOpti
         raise refuse("no column is left to learn from" + (advice if has_text else ""), **notes)
     if rules.is_raw:
         raw = cast(tuple[RawColumn, ...], tuple(fitted))
-        return RawPreprocessing(raw, Target(target.name, target.classes), table.decimal)
+        return RawPreprocessing(raw, replace(target, mean=0.0, scale=1.0), table.decimal)
     return TablePreprocessing(cast(tuple[NumberColumn | CategoryColumn, ...], tuple(fitted)), target, table.decimal)
 
 

@@ -5,6 +5,7 @@ import re
 
 from tests.kit.paths import ROOT
 from zarathustra.chain.abi import MODEL_SUBMISSION, Parameter, load_abi
+from zarathustra.chain.contract_releases import EIGHTH
 from zarathustra.core.outcomes import Outcome
 from zarathustra.core.project import SubmissionStatus
 
@@ -28,10 +29,11 @@ def fields_of(function: str) -> tuple[Parameter, ...]:
 
 def test_struct_field_positions_in_the_script_match_the_abi() -> None:
     types = "".join(re.findall(r"^types\+?=(.*)$", SCRIPT, re.MULTILINE))
-    structs = (fields_of("getProject"), fields_of("getSubmission"))
+    shared = EIGHTH.load_abi(MODEL_SUBMISSION).functions["getProject"].outputs[0].components  # later markets append
+    structs = (fields_of("getProject")[: len(shared)], fields_of("getSubmission"))
     assert types == "".join(",".join(field.type for field in struct) for struct in structs)
     project, submission = structs
-    assert (project[2].name, project[17].name) == ("token", "bond")
+    assert [project[place].name for place in (2, 4, 15, 17)] == ["token", "poolFree", "maxReward", "bond"]
     assert (submission[2].name, submission[3].name) == ("status", "outcome")
 
 

@@ -195,6 +195,7 @@ class Draft:
 def build_draft(parts: Parts, options: Options) -> Draft:
     """Assemble a competition: complete its evaluator and metadata, and set its prize from the baseline's score."""
     training, hidden, validation = parts.training, parts.test_set, parts.validation
+    options = replace(options, time=parts.time or options.time)
     if tuple(validation.runs[validation.baseline]) == OUT_OF_RANGE:
         raise Invalid(Reason.BAD_DATA, "the baseline's validation score is out of range: check the data for outliers")
     secrets = options.secrets or Secrets()

@@ -108,6 +108,7 @@ class _Layout:
     notes: dict[str, str]
     findings: list[Finding]
     has_public_key: bool  # whether the training table has the column of groups or times
+    time: str | None  # the column of a split by time, which may not be among the host's options
 
 
 def build_prediction_parts(data: Path | Any, options: Options, train: Trainer) -> Parts:
@@ -185,6 +186,7 @@ def _build_parts(data: Path, options: Options, split: TableSplit | None, train: 
         findings=[*layout.findings, *([] if options.is_class else about_prize)],
         leaderboard=leaderboard if has_board and _is_scorable(template, baseline, leaderboard) else None,
         attachments=attachments,
+        time=layout.time,
     )
 
 
@@ -259,6 +261,7 @@ def _lay_out(files: Mapping[str, Path], options: Options, split: TableSplit | No
     evaluator, absent = leave_out_absent_classes(evaluator, test_set, classes, notes, is_open=True)
     return _Layout(
         solution=solution,
+        time=options.time,
         setup=allow_other_class(setup, chosen),
         evaluator=evaluator,
         listed=listed,

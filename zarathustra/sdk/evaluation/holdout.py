@@ -53,7 +53,7 @@ async def score_test_set(
 
 
 async def score_as_operators(
-    artefacts: Artefacts, test_set: bytes, challengers: Sequence[bytes], *, entries: int
+    artefacts: Artefacts, test_set: bytes, challengers: Sequence[bytes], *, entries: int = 0
 ) -> list[Scores]:
     """Score models like `score_test_set`, but on any file that operators accept as the test set.
 

@@ -7,6 +7,7 @@ from safetensors.numpy import load
 
 from tests.kit.prediction_files import build, get_template, write_data
 from zarathustra.core.errors import Invalid
+from zarathustra.core.findings import Rule
 from zarathustra.kinds.predictions import competition as prediction_files
 from zarathustra.relaying.public_split import build_public_split
 from zarathustra.sdk.evaluation.holdout import score_as_operators
@@ -44,7 +45,7 @@ async def test_no_group_is_in_both_sets(tmp_path, public, secret):
 
 
 def test_leaderboard_gets_the_earliest_days(tmp_path):
-    board, hidden = split(host(tmp_path, ["day"], time="day"))
+    board, hidden = split(host(tmp_path, ["day"], time="day", accepted=frozenset({Rule.LARGE_MARGIN})))
     assert board["day"].max() < hidden["day"].min()
     assert 200 <= len(board) < 280
 
@@ -58,7 +59,9 @@ def test_surplus_of_a_large_group_is_not_scored(tmp_path, monkeypatch):
 def test_rows_are_split_by_a_column_that_could_be_probed(tmp_path):
     board, hidden = split(host(tmp_path, ["noise", "size", "shop"]))
     assert not set(board["shop"]) & set(hidden["shop"])
-    board, hidden = split(host(tmp_path, ["noise", "size", "second"]))
+    by_time = host(tmp_path, ["noise", "size", "second"], accepted=frozenset({Rule.LARGE_MARGIN}))
+    board, hidden = split(by_time)
+    assert by_time.measure.is_rescaled  # the step test would take the rows of a day for independent
     assert board["second"].max() < hidden["second"].min()
     assert "split" not in host(tmp_path, ["noise", "size", "country"]).notes
 

@@ -57,7 +57,7 @@ class Collector:
 
     async def score(self, entry: bytes) -> float:
         """Return an entry's test score, in the metric's unit and never clipped. Raises Invalid if it has none."""
-        [scores] = await score_as_operators(self.artefacts, self.test_set, [entry], entries=0)  # only the score counts
+        [scores] = await score_as_operators(self.artefacts, self.test_set, [entry])
         if scores.code is not Code.VALID:
             raise Invalid(Reason.BAD_SCORE, "the entry is malformed, or fails on the test set")
         value = to_value(self.artefacts.spec.measure, scores.challenger_score)

@@ -34,6 +34,7 @@ from zarathustra.authoring.competitions.hidden_rows import encode_rows
 from zarathustra.converters import import_model
 from zarathustra.core.formatting.amounts import format_ether
 from zarathustra.core.promotion import mean_score
+from zarathustra.core.types import Micro
 from zarathustra.datasets.sources import load_fitted_rows
 from zarathustra.drafting.baselines.network_training import has_classes
 from zarathustra.drafting.baselines.problem import find_scale
@@ -46,6 +47,7 @@ from zarathustra.formats.preprocessing import Array, RawPreprocessing, parse_pre
 from zarathustra.kinds.table.files import build_frame
 from zarathustra.scoring.engines import build_graph
 from zarathustra.scoring.holdout import compute_lower_bound
+from zarathustra.scoring.luck_rules import PredictedRows, compare_rows
 from zarathustra.sdk.evaluation.holdout import score_test_set
 from zarathustra.sdk.projects.prize_and_bond import compute_loss
 from zarathustra.sdk.projects.terms_templates import MAX_REWARD, choose_prize
@@ -156,7 +158,7 @@ def convert_entrants(draft: Draft, table: RawPreprocessing) -> dict[str, bytes]:
 def enter_models(draft: Draft, table: RawPreprocessing, kept: Encoded) -> Iterator[Entry]:
     """Train, convert and score the entrants' models."""
     models = convert_entrants(draft, table)
-    scores = asyncio.run(score_test_set(draft.artefacts, draft.test_set, list(models.values())))
+    scores = asyncio.run(score_test_set(draft.artefacts, draft.test_set, list(models.values()), entries=len(models)))
     for (name, model), one in zip(models.items(), scores, strict=True):
         assert one.confidence_bound is not None, f"{name} could not be scored"
         yield Entry(name, one.gain_lower_bound, one.confidence_bound, score(draft, predict(draft, model, kept), kept))
@@ -169,12 +171,18 @@ def enter_copies(draft: Draft, kept: Encoded, *, seed: int) -> Iterator[Entry]:
     on_hidden, on_kept = (predict(draft, draft.artefacts.parameters, rows) for rows in (hidden, kept))
     baseline, noise = score(draft, on_hidden, hidden), choose_noise(on_hidden, hidden.targets)
     for number in range(COPIES):
-        run, kept_run = (
-            score(draft, random.normal(on_hidden, noise), hidden),
-            score(draft, random.normal(on_kept, noise), kept),
-        )
-        gain = mean_score(run) - mean_score(baseline)
+        outputs = random.normal(on_hidden, noise)
+        run, kept_run = score(draft, outputs, hidden), score(draft, random.normal(on_kept, noise), kept)
+        gain = Micro(mean_score(run) - mean_score(baseline))
+        if rule := draft.artefacts.spec.luck_rule:
+            comparison = compare_rows(rule, *(attach_outputs(hidden, one) for one in (on_hidden, outputs)))
+            gain = comparison.certify(gain, baseline_score=mean_score(baseline), registered=COPIES)
         yield Entry(f"copy {number}", gain, compute_lower_bound(baseline, run), kept_run)
+
+
+def attach_outputs(rows: Encoded, outputs: Array) -> PredictedRows:
+    count = len(outputs)
+    return PredictedRows(rows.targets.ravel().astype(float), np.ones(count), np.arange(count, dtype=float), outputs)
 
 
 def choose_noise(outputs: Array, targets: Array) -> float:

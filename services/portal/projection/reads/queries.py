@@ -486,17 +486,14 @@ def _build_project(document: bytes, tip: _Tip, fetched: _Files) -> Project:
 
 def _add_best_offer(project: Project, offer: Offer) -> Project:
     """Return a continuous project with the reward that a perfect model earns now, or the reason why there is none."""
-    terms = project.terms
-    if project.measure is not None and project.champion_score is not None:
-        headroom = project.measure.find_headroom(project.champion_score, terms.min_gain)
+    terms, measure, champion = project.terms, project.measure, project.champion_score
+    if measure is not None and champion is not None:
+        headroom = measure.find_headroom(champion, terms.min_gain)
         rule, rate = RewardRule[terms.reward_rule], int(terms.reward_rate)
-        unpaid = compute_unpaid(terms.rewards, project.ledger, project.champion_score + (headroom or 0))
-        project = replace(project, has_reached_goal=project.measure.has_reached_goal(project.champion_score))
+        unpaid = compute_unpaid(terms.rewards, project.ledger, champion + (headroom or 0))
+        project = replace(project, has_reached_goal=measure.has_reached_goal(champion))
         if headroom is not None:
-            champion = project.champion_score
-            headroom = estimate_paid_gain(
-                project.measure, terms.rewards, project.ledger, champion=champion, gain=headroom
-            )
+            headroom = estimate_paid_gain(measure, terms.rewards, project.ledger, champion=champion, gain=headroom)
         offer = offer.limit_to(headroom, min_gain=terms.min_gain, rule=rule, rate=rate, unpaid=unpaid)
     return replace(
         project,

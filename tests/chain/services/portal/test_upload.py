@@ -153,7 +153,7 @@ async def test_form_shows_the_wallet_that_another_browser_has_named_and_keeps_it
         assert [one.list_stored_models() for one in scene.relayers] == [[], []]
         await tab.clear_console_messages()
         workbook = tmp_path / "predictions.xlsx"
-        solution.assign(price=(solution.price * 1.1).map("${:,.2f}".format)).to_excel(workbook, index=False)
+        solution.assign(price=(solution.price * 1.1).map("${:,}".format)).to_excel(workbook, index=False)
         await tab.set_input_files("#upload [name=predictions]", workbook)
         score = re.search(r"This entry: RMSE (\S+)", await submit_form(tab, name="Ada"))[1]
         secret = (await scene.download("Download the backup")).read_text()
@@ -187,6 +187,10 @@ async def test_form_shows_the_wallet_that_another_browser_has_named_and_keeps_it
         await visitor.press("Save only the wallet")
         await tab.locator("#upload-text.good", has_text=earlier).wait_for()
         assert {(await one.client.fetch_status(1, account)).payee.hex() for one in scene.relayers} == {earlier[2:]}
+        await other.visitor.open(f"/accounts/0x{account.hex()}")
+        await other.visitor.press("Set the wallet for the prize of competition 1")
+        await other.visitor.tab.get_by_label("Wallet for the prize").fill(wallet)
+        await other.visitor.finish("Save the wallet", result=f"A prize for any of your entries goes to {wallet}")
         await tab.route("**/v1/relayer", lambda route: route.fulfill(status=503, body="<html>"))
         assert "is unavailable at the moment. Try again in a few minutes" in await scene.submit(write(1.2))
 

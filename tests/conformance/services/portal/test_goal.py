@@ -20,7 +20,7 @@ from zarathustra.core.project import RewardRule
 from zarathustra.formats.score_scale import WRAPPER_HEADING
 from zarathustra.store.memory import MemoryStore
 
-OFFER = "loss 0.05000 → 0.02500 earns up to 0.104 ETH"
+OFFER = "loss 0.05000 → 0.02500 earns up to 0.153 ETH"  # 0.1488 × ln 32, less the four rewards so far
 
 
 def with_losses(blocks, champion, challenger, bound=0):
@@ -38,8 +38,8 @@ async def build_market(**scale):
     """Return a project with four halvings, a miss and a worse model."""
     chain, store = MarketChain(), MemoryStore()
     terms = {**REWARDS, "pool": 2 * ETH, "rounds": 32, "worse_tolerance": 100_000}
-    own_test = f"def generate(rng, n): ...\n{WRAPPER_HEADING}\n".encode()
-    evaluator = await store.add(own_test + write_evaluator(**scale))
+    own_test = f"\ndef generate(rng, n): ...\n{WRAPPER_HEADING}\n".encode()
+    evaluator = await store.add(write_evaluator(**scale).replace(b"\n", own_test, 1))
     chain.mine(*with_losses(publish(1, evaluator_cid=evaluator, **terms), 0.8, 0.8))
     for index, loss in enumerate((0.4, 0.2, 0.1, 0.05), 1):
         chain.mine(

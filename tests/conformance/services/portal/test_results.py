@@ -74,7 +74,7 @@ def to_text(html: str) -> str:
 def list_ranks(html: str) -> list[str]:
     """Return the rank, contributor and score in each row of a leaderboard."""
     rows = re.findall(r'<td class="rank">.*?</a></td>(?=<td)', html, re.DOTALL)
-    return [to_text(row) for row in rows]
+    return [to_text(re.sub(r'<span class="badge (?!crown).*?</span>', "", row)) for row in rows]
 
 
 async def test_leaderboard_shows_each_contributors_best_despite_a_copied_model(site: Site, chain: MarketChain) -> None:

@@ -11,7 +11,7 @@ CLAIMANT, RIVAL = "0x" + "11" * 20, "0x" + "22" * 20
 
 
 def report(account, score, evidence=Evidence.CHECKED):
-    return SimpleNamespace(account=bytes.fromhex(account[2:]), score=score, evidence=evidence)
+    return SimpleNamespace(account=bytes.fromhex(account[2:]), score=score, evidence=evidence, gain=None)
 
 
 @pytest.mark.parametrize(

@@ -54,7 +54,7 @@ EXCEPTIONS: dict[str, Change] = {
             "table_with_a_kept_leak",
             "command_for_a_table",
         ),
-        facts=("formats.evaluator", "terms.margin", "terms.guaranteed"),
+        facts=("formats.evaluator", "*.margin", "*.guaranteed"),
     ),
     "wider clipping": Change(
         "the linear baseline no longer clips inputs that lie just outside their training range",

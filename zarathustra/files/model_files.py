@@ -13,12 +13,9 @@ from shlex import quote
 from typing import Any, Final, Self
 from zipfile import BadZipFile, ZipFile
 
-import numpy as np
-
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.files.arrays import MAX_UNMAPPED_BYTES, decode_arrays, is_safetensors
-from zarathustra.files.memory import CELL_BYTES, require_allowance
 from zarathustra.files.model_copies import AVERAGE
 from zarathustra.files.model_parts import is_tensor
 from zarathustra.files.npz import read_npz
@@ -121,20 +118,6 @@ class SavedModel:
                 raise Invalid(Reason.OVERSIZE, "the model's shards are too large in total", limit=MAX_PARAMETERS_BYTES)
             tensors |= found
         return tensors
-
-
-def read_torch_state(path: Path) -> dict[str, Any]:
-    """Return a plain state dict with torch's tensors, also those in a layer's extra state. Raises Invalid."""
-    import torch
-
-    def convert(table: Mapping[str, Any]) -> dict[str, Any]:
-        return {key: torch.tensor(np.asarray(value)) if is_tensor(value) else value for key, value in table.items()}
-
-    found = SavedModel.open(path).read_tensors()
-    extras = {key: value for key, value in found.items() if key.endswith("_extra_state") and isinstance(value, dict)}
-    tensors = [value for table in (found, *extras.values()) for value in table.values() if is_tensor(value)]
-    require_allowance(sum(CELL_BYTES * prod(tensor.shape) for tensor in tensors), path.stat().st_size)
-    return convert(found) | {key: convert(table) for key, table in extras.items()}
 
 
 def read_head(path: Path) -> bytes:

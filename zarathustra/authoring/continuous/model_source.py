@@ -8,11 +8,13 @@ import sys
 from collections.abc import Mapping
 from contextlib import suppress
 from functools import partial
+from math import prod
 from pathlib import Path
 from textwrap import indent
 from types import FunctionType
 from typing import Any, Final
 
+import numpy as np
 import torch
 
 from zarathustra.authoring.continuous.own_code import OwnFile
@@ -23,7 +25,9 @@ from zarathustra.converters.modules.trainability import format_names
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.files.adapters import compare_settings, describe_adapter
-from zarathustra.files.model_files import read_other_files, read_torch_state
+from zarathustra.files.memory import CELL_BYTES, require_allowance
+from zarathustra.files.model_files import SavedModel, read_other_files
+from zarathustra.files.model_parts import is_tensor
 from zarathustra.files.saved_folders import find_weights_file, locate_files, report_other_adapters
 from zarathustra.files.state_dicts import choose_state, match_state, read_tensor
 from zarathustra.files.user_files import read_text
@@ -67,13 +71,26 @@ def load_function(module: str, expression: str) -> Any:
 def _load_checkpoint(module: torch.nn.Module, path: Path, part: str | None) -> None:
     if path.is_file() and part is None:
         with suppress(Exception):  # only `load_state_dict` initializes lazy layers, and restores extra state
-            module.load_state_dict(read_torch_state(path))
+            module.load_state_dict(_read_torch_state(path))
             return
     try:
         _load_submission(module, path, part)
     except Invalid as error:
         why = f"{path.name} is not this module's state dict: {error.message}"
         raise Invalid(error.reason, why, **error.details) from error
+
+
+def _read_torch_state(path: Path) -> dict[str, Any]:
+    """Return a plain state dict with torch's tensors, also those in a layer's extra state. Raises Invalid."""
+
+    def convert(table: Mapping[str, Any]) -> dict[str, Any]:
+        return {key: torch.tensor(np.asarray(value)) if is_tensor(value) else value for key, value in table.items()}
+
+    found = SavedModel.open(path).read_tensors()
+    extras = {key: value for key, value in found.items() if key.endswith("_extra_state") and isinstance(value, dict)}
+    tensors = [value for table in (found, *extras.values()) for value in table.values() if is_tensor(value)]
+    require_allowance(sum(CELL_BYTES * prod(tensor.shape) for tensor in tensors), path.stat().st_size)
+    return convert(found) | {key: convert(table) for key, table in extras.items()}
 
 
 def _load_submission(module: torch.nn.Module, path: Path, part: str | None) -> None:

@@ -8,7 +8,6 @@ returns it with its whole bond instead of charging a fee for a certain miss.
 from typing import Final
 
 from zarathustra.core.events import SubmissionReturned
-from zarathustra.core.formatting.amounts import Token
 from zarathustra.core.types import Wei
 
 NO_LIMIT: Final = Wei(2**96 - 1)
@@ -35,13 +34,3 @@ def estimate_worth(returned: SubmissionReturned) -> Wei | None:
         return None
     unpaid = returned.paid_limit + returned.price - returned.rewards_paid
     return Wei(max(0, min(unpaid, returned.remainder)))
-
-
-def describe_worth(returned: SubmissionReturned, token: Token) -> str:
-    """Say what a returned model would earn now, or return "" if that is unknown."""
-    worth = estimate_worth(returned)
-    if worth is None:
-        return ""
-    if not worth:
-        return "Judging by its offer, it would earn nothing now."
-    return f"Judging by its offer, it would earn about {token.format(worth)} now if it is submitted again."

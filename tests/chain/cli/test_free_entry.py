@@ -171,7 +171,7 @@ async def test_class_joins_by_code_chooses_its_entries_and_is_ranked_without_a_c
 
     async def is_ranked() -> bool:
         rows = json.loads(await run("ada", "project leaderboard 1 --json"))["final"]["rows"]
-        return [(row["name"], row["evidence"].lower()) for row in rows] == [("Ada", "checked"), ("Bob", "checked")]
+        return [(row["name"].split()[0], row["evidence"].lower()) for row in rows] == [("Student", "checked")] * 2
 
     run, contest = network.run, await network.publish(f"{INIT} --invited")
     assert ('account join "YOUR_LINK"' in network.read_brief(), "withdraw" in network.read_brief()) == (True, False)
@@ -179,10 +179,11 @@ async def test_class_joins_by_code_chooses_its_entries_and_is_ranked_without_a_c
         one["code"] for one in json.loads(await run("owner", "project invite 1 --count 2 --json"))["invitations"]
     )
     assert "add `join` (--join CODE)" in await run("ada", "submission submit 1 good.txt", status=1)
-    entered = await run("ada", f"submission submit 1 good.txt --join {ada} --name Ada")
+    entered = await run("ada", f"submission submit 1 good.txt --join {ada} --name Ada --note okafor")
     assert "You do not have to come back" in entered
     assert "bond" not in entered
     assert "warning" not in entered
+    assert "okafor" in await run("ada", "submission list")  # which signs a request for it
     assert "has used this join code" in await run("bob", f"submission submit 1 good.txt --join {ada}", status=1)
 
     address = json.loads(await run("bob", "account show --json"))["address"]

@@ -4,7 +4,8 @@ import pytest
 
 from zarathustra.core.events import SubmissionReturned
 from zarathustra.core.formatting.amounts import ETH
-from zarathustra.core.returned_offers import NO_LIMIT, compute_paid_limit, describe_worth, estimate_worth
+from zarathustra.core.formatting.explanations import describe_worth
+from zarathustra.core.returned_offers import NO_LIMIT, compute_paid_limit, estimate_worth
 
 
 def build_returned(*, rewards_paid, remainder=10_000, price=500, paid_limit):

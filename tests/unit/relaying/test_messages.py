@@ -68,7 +68,7 @@ def test_missing_field_is_named():
         decode(ScoreRequest, "{}")
 
 
-@pytest.mark.parametrize("name", ["", "Ada L.", "山田太郎", "हिन्दी", "team_42"])
+@pytest.mark.parametrize("name", ["", "Ada L.", "山田太郎", "हिन्दी", "team_42", "O'Neil", "D’Arcy"])
 def test_names_of_any_script_are_accepted(name):
     validate_name(name)
 

@@ -11,7 +11,7 @@ from zarathustra.core.formatting.amounts import Token
 from zarathustra.core.outcomes import SCORED, Outcome
 from zarathustra.core.project import RewardRule
 from zarathustra.core.reasons import Reason
-from zarathustra.core.returned_offers import describe_worth
+from zarathustra.core.returned_offers import estimate_worth
 from zarathustra.core.rewards import RewardTerms, compute_reward
 
 _OVERTAKEN: Final = "That costs the whole bond, but may cost only one fee if the champion changed after the commit."
@@ -247,3 +247,13 @@ def explain_returned(returned: SubmissionReturned, token: Token, *, is_plain: bo
         f"Submission {returned.champion_index} won first, so {why}. It was returned unscored, with the whole bond."
     )
     return f"{outcome} {describe_worth(returned, token)}".strip()
+
+
+def describe_worth(returned: SubmissionReturned, token: Token) -> str:
+    """Say what a returned model would earn now, or return "" if that is unknown."""
+    worth = estimate_worth(returned)
+    if worth is None:
+        return ""
+    if not worth:
+        return "Judging by its offer, it would earn nothing now."
+    return f"Judging by its offer, it would earn about {token.format(worth)} now if it is submitted again."

@@ -98,11 +98,13 @@ contract OfferDesk is MarketDesk {
 
     function _offer(uint256 projectId, uint32 index, string calldata parametersCid, OfferTerms calldata terms) private {
         ProjectEntry storage entry = _market.entries[projectId];
-        bool isSurprised = entry.isSurprised(index); // `show` overwrites the block of the commit
+        // `show` overwrites the block of the commit. A late offer has held up the queue, so nothing excuses it.
+        bool isInTime = block.number <= uint256(entry.submissions[index].since) + entry.project.revealBlocks;
+        bool isExcused = isInTime && entry.isSurprised(index);
         entry.show(projectId, index, parametersCid);
         entry.record(projectId, index, terms);
         // An outdated offer is returned for free, so without this check anybody could fill the queue for the gas alone.
-        if (!isSurprised && entry.isOutdated(index)) {
+        if (!isExcused && entry.isOutdated(index)) {
             revert IModelSubmission.OfferOutdated(entry.project.rewardsPaid, Pools.largestReward(entry));
         }
         Queue.openOffer(entry, projectId, index, _attestationCenter);

@@ -106,8 +106,8 @@ interface IModelSubmission is IDepositStop {
     ///         `paidLimit` or a CAPPED pool has less than `price` left.
     /// @dev The head's task opens in the same call if it can, and any other with `advance`. The time to offer is
     ///      `revealBlocks` from the commit, and at least ten blocks from `HeadWaits`. It works during a pause.
-    ///      Reverts with `OfferOutdated` if the offer would be returned although the project has had no win since 300
-    ///      blocks before the commit.
+    ///      Reverts with `OfferOutdated` if the offer would be returned, unless it comes within `revealBlocks` of the
+    ///      commit, and the project has had a win since 300 blocks before the commit.
     function offer(
         uint256 projectId,
         uint32 index,
@@ -183,7 +183,8 @@ interface IModelSubmission is IDepositStop {
     /// @notice Undo a win whose key has been missing for KEY_BLOCKS. Anyone may call. The reward returns to the pool,
     ///         the previous champion is restored, and nobody is slashed.
     /// @dev Wins are undone in their order. Those that built on an undone win can be undone at once, and a task that is
-    ///      running cannot win, so the budget pays its fee. Their models stay secret.
+    ///      running cannot win, so the budget pays its fee. Their models stay secret. A CAPPED project opens no
+    ///      task until all of those wins are undone.
     function undoWin(uint256 projectId, uint32 index) external;
 
     /// @notice Credit a withheld reward once it can no longer be disputed, or the resolver has not ruled in time.

@@ -83,6 +83,7 @@ struct ProjectEntry {
     uint40 metadataChangedAt; // a block number
     uint32 undoneBelow; // tasks with a lower `k` were opened before a win was last undone
     uint40 staleUntil; // a commit before this block may have been prepared without knowing of the latest win
+    uint32 lastOrphan; // the champion when a win was last undone, and so the last of the wins that built on it
     mapping(uint32 index => Extension) extensions;
     Guarantee guarantee;
     mapping(uint32 index => uint8) missedTasks; // counted only under a guarantee

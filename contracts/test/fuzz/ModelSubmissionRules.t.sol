@@ -4,7 +4,7 @@ pragma solidity ^0.8.30;
 import {Outcomes} from "../../src/libraries/projects/Outcomes.sol";
 import {Rewards} from "../../src/libraries/projects/Rewards.sol";
 import {BondShares, FeeParts, ProjectEntry} from "../../src/types/Market.sol";
-import {Code, Evaluation, FeeShare, Outcome, RewardRule, Verdict} from "../../src/types/Types.sol";
+import {Code, Evaluation, FeeShare, Outcome, RewardRule, SubmissionStatus, Verdict} from "../../src/types/Types.sol";
 import {Test} from "../support/Test.sol";
 
 /// @dev Makes the libraries' rules callable with calldata, on a stored project.
@@ -15,6 +15,8 @@ contract Rules {
         _entry.project.rewardRule = rule;
         _entry.project.maxReward = maximum;
         _entry.project.rewardRate = rate;
+        _entry.project.head = 1; // only a running task has reserved a reward
+        _entry.submissions[1].status = SubmissionStatus.EVALUATING;
     }
 
     function rewardOf(Evaluation calldata evaluation) external view returns (uint96) {

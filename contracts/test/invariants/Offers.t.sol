@@ -50,7 +50,7 @@ contract OffersCampaign is MarketTest {
         Project memory project = market.getProject(projectId);
         bool isFunded = project.poolFree >= MAX_REWARD && project.budgetFree >= FEE;
         if (project.status != ProjectStatus.OPEN || !isFunded || project.head > 20) return openNext(seed);
-        if (draw(seed, 0, 3) == 0) return;
+        if (draw(seed, 0, 3) == 0 || hasOrphanedWin(projectId)) return;
         uint96 price = SafeCast.toUint96(draw(seed, 0, MAX_REWARD / 3));
         Sale storage sale = sales[projectId][submitSealed(projectId, alice, price)];
         (sale.price, sale.rival) = (price, project.championIndex);

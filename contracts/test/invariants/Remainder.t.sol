@@ -57,6 +57,8 @@ contract RemainderCampaign is MarketTest {
             if (market.coveredEntries(projectId) == 0) openNext();
         } else if (statusOf(projectId, project.head) == SubmissionStatus.EVALUATING) {
             settle(project, seed);
+        } else if (hasOrphanedWin(projectId)) {
+            assertEq(market.advance(projectId, 1), 0);
         } else {
             advance(project);
         }

@@ -302,6 +302,15 @@ abstract contract MarketTest is Test {
         offer(projectId, index, contributor, price);
     }
 
+    /// @dev Return whether a win that built on an undone one is not undone yet. Only such a win is above the champion.
+    function hasOrphanedWin(uint40 projectId) internal view returns (bool) {
+        Project memory project = market.getProject(projectId);
+        for (uint32 index = project.championIndex + 1; index < project.head; ++index) {
+            if (market.withheldReward(projectId, index).status == RewardStatus.AWAITING_KEY) return true;
+        }
+        return false;
+    }
+
     /// @dev Start the waiting head's timeout, and let it pass.
     function waitOutHead(uint40 projectId) internal {
         skipBlocks(UNHURRIED_BLOCKS + 1);

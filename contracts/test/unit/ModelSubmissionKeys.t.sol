@@ -195,15 +195,17 @@ contract ModelSubmissionKeysTest is MarketTest {
         assertSolvent();
     }
 
-    function test_undoing_the_rest_of_a_chain_leaves_a_later_champion_and_its_running_task() public {
+    function test_no_task_opens_until_a_whole_chain_is_undone() public {
         _win(bob);
         _undoFirst();
-        submitSealed(id, carol, 0);
-        settleHead(id, Code.VALID, 0, 2 * STEP, STEP);
-        uint32 index = submitSealed(id, alice, 0);
+        uint32 index = submitSealed(id, carol, 0);
+        assertEq(market.advance(id, 16), 0);
+        assertStatus(id, index, SubmissionStatus.REVEALED);
+
         market.undoWin(id, 2);
-        assertEq(market.getProject(id).championIndex, 3);
-        settleHead(id, Code.VALID, 2 * STEP, 3 * STEP, STEP);
+        assertEq(market.advance(id, 16), 1);
+        assertEq(market.taskFundsOf(id, 2).rewardsPaid, 0);
+        settleHead(id, Code.VALID, 0, 2 * STEP, STEP);
         assertFinal(id, index, Outcome.IMPROVED);
     }
 

@@ -139,12 +139,12 @@ contract ModelSubmissionRemainderTest is MarketTest {
         assertFinal(id, second, Outcome.CANCELLED);
     }
 
-    function test_offer_that_was_prepared_before_a_recent_win_is_returned_however_late_it_comes() public {
+    function test_offer_that_was_prepared_before_a_recent_win_is_returned() public {
         submitSealed(id, alice, 0);
         winFirstReward();
         skipBlocks(STALE_BLOCKS - 1);
         uint32 second = commit(id, bob, BETTER);
-        skipBlocks(STALE_BLOCKS);
+        skipBlocks(REVEAL_BLOCKS);
         offer(id, second, bob, 0, 0);
         market.advance(id, 1);
         assertFinal(id, second, Outcome.CANCELLED);
@@ -167,6 +167,24 @@ contract ModelSubmissionRemainderTest is MarketTest {
         market.advance(id, 1);
         assertFinal(id, second, Outcome.UNREVEALED);
         assertEq(creditOf(bob), BOND - FEE);
+    }
+
+    function test_winner_that_withholds_its_key_cannot_hold_the_queue_with_commits() public {
+        submitSealed(id, alice, 0);
+        uint32 blocker = commit(id, alice, BETTER);
+        winFirstReward();
+        waitOutHead(id);
+        assertEq(market.advance(id, 1), 1);
+        assertEq(market.getProject(id).head, blocker + 1);
+    }
+
+    function test_late_offer_is_not_returned_for_free_after_a_recent_win() public {
+        submitSealed(id, alice, 0);
+        uint32 late = commit(id, bob, BETTER);
+        winFirstReward();
+        skipBlocks(REVEAL_BLOCKS + 1);
+        vm.expectRevert(abi.encodeWithSelector(IModelSubmission.OfferOutdated.selector, FIRST_REWARD, LEFT));
+        offer(id, late, bob, 0, 0);
     }
 
     // ---- plain models

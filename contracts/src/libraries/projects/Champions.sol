@@ -78,6 +78,7 @@ library Champions {
         _returnReward(entry, projectId, index, withheld.reward);
         if (isPreviousUndone) return; // undoing the first win of the chain has restored the champion
         entry.undoneBelow = entry.project.evaluated;
+        entry.lastOrphan = entry.project.championIndex;
         _restore(entry, projectId, withheld);
     }
 

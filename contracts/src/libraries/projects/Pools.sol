@@ -5,7 +5,7 @@ import {Math} from "@openzeppelin/contracts/utils/math/Math.sol";
 import {SafeCast} from "@openzeppelin/contracts/utils/math/SafeCast.sol";
 
 import {ProjectEntry, ProjectRecord} from "../../types/Market.sol";
-import {RewardRule, SubmissionStatus} from "../../types/Types.sol";
+import {RewardRule, RewardStatus, SubmissionStatus} from "../../types/Types.sol";
 
 /// @title How much of a project's reward pool a challenger can win.
 /// @dev A CAPPED project sells its pool in steps, so its tasks reserve what is left. All others reserve `maxReward`.
@@ -22,6 +22,17 @@ library Pools {
     function largestReward(ProjectEntry storage self) internal view returns (uint96) {
         uint96 remainder = self.project.poolFree + reservedIn(self);
         return remainder < self.project.maxReward ? remainder : self.project.maxReward;
+    }
+
+    /// @notice Return whether the pool is too small for a plain model.
+    function isShort(ProjectEntry storage self) internal view returns (bool) {
+        return largestReward(self) < self.project.maxReward;
+    }
+
+    /// @notice Return whether a CAPPED pool still lacks the rewards of wins that built on an undone win.
+    /// @dev No task opens meanwhile, because it would reserve too little. Anyone can undo those wins at once.
+    function awaitsUndoing(ProjectEntry storage self) internal view returns (bool) {
+        return paysRemainder(self.project) && self.withheld[self.lastOrphan].status == RewardStatus.AWAITING_KEY;
     }
 
     /// @notice Return the reward of the smallest win, under a rule other than FIXED.

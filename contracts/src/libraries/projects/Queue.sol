@@ -43,7 +43,8 @@ library Queue {
     ) internal {
         ProjectEntry storage entry = self.entries[projectId];
         entry.show(projectId, index, parametersCid);
-        bool isLive = _canServe(entry, index) && !_isChampionSecret(entry) && entry.hasData(projectId, index);
+        bool isChampionFinal = !_isChampionSecret(entry) && !Pools.awaitsUndoing(entry);
+        bool isLive = _canServe(entry, index) && isChampionFinal && entry.hasData(projectId, index);
         if (!isLive || !_tryOpen(entry, projectId, index, center)) revert IModelSubmission.OpeningFailed();
     }
 
@@ -52,7 +53,9 @@ library Queue {
         internal
     {
         if (index != entry.project.head) return;
-        if (_canServe(entry, index) && _tryOpen(entry, projectId, index, center)) return;
+        if (_canServe(entry, index) && !Pools.awaitsUndoing(entry) && _tryOpen(entry, projectId, index, center)) {
+            return;
+        }
         entry.wait.need = Need.NOTHING; // ends its reveal period
     }
 
@@ -78,6 +81,7 @@ library Queue {
         uint32 head = entry.project.head;
         SubmissionStatus status = entry.submissions[head].status;
         if (status == SubmissionStatus.NONE || status == SubmissionStatus.EVALUATING) return false;
+        if (Pools.awaitsUndoing(entry)) return false;
 
         // The project is suspended, or cannot pay enough. The bond is refunded, and an unrevealed model stays hidden.
         if (!_canServe(entry, head)) {
@@ -89,8 +93,9 @@ library Queue {
             if (entry.submissions[head].opening > 1) entry.wait.pausedUntil = pausedUntil;
             return true;
         }
-        // It may be a plain model, which cannot be revealed now. `publishKey` or `undoWin` ends this wait.
-        if (status == SubmissionStatus.COMMITTED && _isChampionSecret(entry)) return false;
+        // It may be a plain model, which cannot be revealed now. `publishKey` or `undoWin` ends this wait. The key
+        // would not help it if the pool is short, and such a wait could then be free, so its timeout runs.
+        if (status == SubmissionStatus.COMMITTED && _isChampionSecret(entry) && !Pools.isShort(entry)) return false;
         Need need = Need.OPERATORS;
         if (status == SubmissionStatus.COMMITTED && center.canOpen()) {
             need = entry.hasData(projectId, head) ? Need.REVEAL : Need.DATA;
@@ -124,8 +129,7 @@ library Queue {
     ///      rival's win has kept from being revealed.
     function _dropUnrevealed(Market storage self, uint256 projectId, uint32 head, address treasury) private {
         ProjectEntry storage entry = self.entries[projectId];
-        bool isPoolShort = Pools.largestReward(entry) < entry.project.maxReward;
-        if (isPoolShort && entry.isSurprised(head)) _cancel(self, projectId, head, true, treasury);
+        if (Pools.isShort(entry) && entry.isSurprised(head)) _cancel(self, projectId, head, true, treasury);
         else self.drop(projectId, head, Outcome.UNREVEALED, treasury);
     }
 

@@ -91,8 +91,12 @@ class Simulation:
         if not (self.project.is_cumulative and self.paid):
             return gain
         progress = PaidProgress.of(rewards_paid=self.paid, reward_rate=prices.rate, min_gain=prices.min_gain)
-        over_baseline = estimate_proven_gain(test[[2, 1]], BASELINE_BATCHES) if progress.is_win(gain) else 0
-        return compute_cumulative_gain(progress, over_champion=gain, over_baseline=over_baseline)
+        if not progress.is_win(gain):
+            return gain
+        pair = test[[2, 1]]  # the baseline and the challenger
+        over_baseline = estimate_proven_gain(pair, BASELINE_BATCHES)
+        noise = compute_score(pair[1]) - compute_score(pair[0]) - estimate_proven_gain(pair)
+        return compute_cumulative_gain(progress, over_champion=gain, over_baseline=over_baseline, noise=noise)
 
     def _crown(self, challenger: Model, reward: int) -> None:
         self.champion = challenger

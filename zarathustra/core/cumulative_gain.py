@@ -8,10 +8,13 @@ once, from the whole way. The champion still decides who wins, and the cap in `r
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from functools import partial
+from typing import Final
 
 from zarathustra.core.promotion import GAIN_TOLERANCE_FACTOR, Scores
-from zarathustra.core.statistics.worst_half import compute_proven_gain, get_batching
+from zarathustra.core.statistics.worst_half import compute_proven_gain, get_batching, pool_scores
 from zarathustra.core.types import Micro
+
+REFUND_PERCENT: Final = 125  # of a test's noise; with 100, a win could not make up for an earlier, unlucky one
 
 
 @dataclass(frozen=True)
@@ -50,21 +53,28 @@ def compute_cumulative_scores(scores: Scores, challenger: Sequence[Micro], basel
     """
     progress, bound = baseline.progress, scores.gain_lower_bound
     over_baseline = compute_gain_over_baseline(baseline.rounds, challenger)
-    certify = partial(compute_cumulative_gain, progress, over_baseline=over_baseline)
+    noise = pool_scores(challenger) - pool_scores(baseline.rounds) - compute_proven_gain(baseline.rounds, challenger)
+    certify = partial(compute_cumulative_gain, progress, over_baseline=over_baseline, noise=noise)
     across = progress.min_gain - 1 if progress.is_win(bound) else progress.min_gain
     is_borderline = abs(across - bound) <= GAIN_TOLERANCE_FACTOR * baseline.tolerance
     other = certify(over_champion=across if is_borderline else bound)
     return replace(scores, gain_lower_bound=certify(over_champion=bound), other_bound=other)
 
 
-def compute_cumulative_gain(progress: PaidProgress, *, over_champion: int, over_baseline: int) -> Micro:
+def compute_cumulative_gain(progress: PaidProgress, *, over_champion: int, over_baseline: int, noise: int) -> Micro:
     """Return the `gainLowerBound` to certify, given the challenger's proven gains over both models on one seed.
 
     A miss keeps its bound over the champion, which the contract mirrors to recognize a worse model.
+
+    `noise` is what the worst half takes from the measured gain over the baseline, which no failure in the champion can
+    inflate. A win gets back little more than that. Otherwise a tiny step would collect all progress that the maximum
+    reward or an empty pool had left unpaid.
     """
     if not progress.is_win(over_champion):
         return Micro(over_champion)
-    return Micro(max(over_champion, over_baseline - progress.paid_gain))
+    unpaid = over_baseline - progress.paid_gain
+    with_noise_refunded = over_champion + noise * REFUND_PERCENT // 100
+    return Micro(max(over_champion, min(unpaid, with_noise_refunded)))
 
 
 def compute_gain_over_baseline(baseline: Sequence[Micro], challenger: Sequence[Micro]) -> Micro:

@@ -87,6 +87,8 @@ def compute_payout(terms: RewardTerms, ledger: Ledger, scores: Scored, *, price:
     """
     unpaid = compute_unpaid(terms, ledger, scores.challenger_score)
     reward = compute_reward(terms, scores.gain_lower_bound, unpaid=unpaid)
+    if terms.reward_rule is RewardRule.CAPPED and ledger.remainder is not None:
+        reward = Wei(min(reward, ledger.remainder))  # also without a cap, if all wins were undone during the task
     is_too_cheap = reward < price and terms.reward_rule is not RewardRule.FIXED
     return Wei(0) if is_too_cheap else reward
 

@@ -9,7 +9,9 @@ from dataclasses import replace
 
 from zarathustra.core.cumulative_gain import BaselineRun, PaidProgress
 from zarathustra.core.digests import TaskRewards
+from zarathustra.core.errors import Retry
 from zarathustra.core.outcomes import Code
+from zarathustra.core.reasons import MACHINE_REASONS
 from zarathustra.core.types import Cid
 from zarathustra.wire.evaluator import EvaluateRequest, EvaluateResult
 
@@ -24,7 +26,7 @@ async def score_baseline(
     """Return the baseline's run on the seed of `result`, or None if the gain over the champion stands.
 
     It stands unless the model may be a later win of a project with a goal. It also stands if the baseline fails on this
-    seed, and the next win then collects the rest. `evaluate` scores a file against itself.
+    seed, or exceeds the machine's limits. `evaluate` scores a file against itself.
     """
     if not (rewards and rewards.rewards_paid and result.gain and result.gain.is_worst_half):
         return None
@@ -33,7 +35,12 @@ async def score_baseline(
     )
     if not progress.may_be_win(result.gain.lower_bound, tolerance):
         return None
-    baseline = await evaluate(rewards.baseline_cid)
+    try:
+        baseline = await evaluate(rewards.baseline_cid)
+    except Retry as error:
+        if error.reason not in MACHINE_REASONS:
+            raise
+        return None  # otherwise the task would end as UNFINISHED, which costs the winner a fee
     return BaselineRun(baseline.champion_rounds, progress, tolerance) if baseline.code is Code.VALID else None
 
 

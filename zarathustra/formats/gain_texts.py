@@ -2,7 +2,6 @@
 
 from typing import Final, NamedTuple
 
-from zarathustra.core.cumulative_gain import PaidProgress, compute_cumulative_gain
 from zarathustra.core.formatting.amounts import ETH, Token
 from zarathustra.core.project import RewardRule
 from zarathustra.core.rewards import NO_WINS, Ledger, RewardTerms, compute_reward, compute_score_to_beat, compute_unpaid
@@ -53,34 +52,22 @@ def find_next_step(measure: Measure, score: int, terms: RewardTerms, ledger: Led
     full_gain = -(-terms.max_reward // max(terms.reward_rate, 1))
     winning_gain = compute_score_to_beat(terms, ledger, score) - score
     gain = max(winning_gain, min(LINEAR_STEP if halving is None else halving, full_gain))
-    paid_gain = estimate_paid_gain(measure, terms, ledger, champion=score, gain=gain)
-    reward = compute_reward(terms, paid_gain, unpaid=compute_unpaid(terms, ledger, score + gain))
+    reward = compute_reward(terms, gain, unpaid=compute_unpaid(terms, ledger, score + gain))
     return Step(score + gain, min(_round_up(reward), terms.max_reward), is_halving=gain == halving)
 
 
-def estimate_paid_gain(measure: Measure, terms: RewardTerms, ledger: Ledger, *, champion: int, gain: int) -> int:
-    """Return the gain that a model is paid for if it beats the champion's score by `gain`, and the test proves all.
-
-    The cumulative reward adds the champion's own progress, as far as that is unpaid.
-    """
-    if not (ledger.rewards_paid and has_cumulative_pay(measure, terms, ledger)):
-        return gain
-    progress = PaidProgress.of(rewards_paid=ledger.rewards_paid, reward_rate=terms.reward_rate, min_gain=terms.min_gain)
-    return compute_cumulative_gain(progress, over_champion=gain, over_baseline=champion + gain - ledger.baseline_score)
-
-
-def has_cumulative_pay(measure: Measure, terms: RewardTerms, ledger: Ledger) -> bool:
+def _has_cumulative_pay(measure: Measure, terms: RewardTerms, ledger: Ledger) -> bool:
     """Return whether a project without a gate has the cumulative reward. Only its market states a remainder."""
     return measure.goal is not None and terms.reward_rule is not RewardRule.FIXED and ledger.remainder is not None
 
 
 def describe_cumulative_pay(measure: Measure, terms: RewardTerms, ledger: Ledger) -> str:
     """State the cumulative reward; empty if the project lacks it."""
-    if not has_cumulative_pay(measure, terms, ledger):
+    if not _has_cumulative_pay(measure, terms, ledger):
         return ""
     return (
-        "Small steps add up: a winner is also compared with the baseline, and is paid for all proven progress that "
-        "no earlier reward has covered."
+        "Small steps add up: a winner is also compared with the baseline, and gets back the margin for noise if that "
+        "progress is still unpaid."
     )
 
 

@@ -16,7 +16,9 @@ from zarathustra.core.cumulative_gain import (
     compute_gain_over_baseline,
 )
 from zarathustra.core.outcomes import Code
+from zarathustra.core.project import RewardRule
 from zarathustra.core.promotion import Scores, scores_agree
+from zarathustra.core.rewards import Ledger, RewardSchedule, compute_payout
 from zarathustra.core.types import Micro
 
 PROGRESS = PaidProgress(paid_gain=30_000, min_gain=1_000)
@@ -34,7 +36,20 @@ TOLERANCE = 10
     ],
 )
 def test_only_a_win_is_paid_for_earlier_progress(over_champion: int, over_baseline: int, certified: int) -> None:
-    assert compute_cumulative_gain(PROGRESS, over_champion=over_champion, over_baseline=over_baseline) == certified
+    assert (
+        compute_cumulative_gain(PROGRESS, over_champion=over_champion, over_baseline=over_baseline, noise=20_000)
+        == certified
+    )
+
+
+@pytest.mark.parametrize(("noise", "certified"), [(0, 5_000), (-1, 5_000), (4_000, 10_000)])
+def test_small_step_does_not_collect_progress_that_the_pool_cut_off(noise: int, certified: int) -> None:
+    assert compute_cumulative_gain(PROGRESS, over_champion=5_000, over_baseline=635_000, noise=noise) == certified
+
+
+def test_reward_stays_within_the_reservation_if_all_wins_were_undone() -> None:
+    terms, scores = RewardSchedule(RewardRule.CAPPED, 1, 100_000), Scores(Code.VALID, 0, 70_000, 70_000)
+    assert compute_payout(terms, Ledger(remainder=38_000), scores) == 38_000
 
 
 @pytest.mark.parametrize(("rewards_paid", "paid_gain"), [(700, 100), (701, 101), (1, 1)])
@@ -55,7 +70,7 @@ def test_baseline_failures_count_only_if_they_hit_many_batches(rounds: int, igno
 
 def certify(bound: int) -> Scores:
     scores = Scores(Code.VALID, Micro(0), Micro(2_000), Micro(bound), Micro(bound))
-    baseline = BaselineRun((Micro(-48_000),) * 32, PROGRESS, TOLERANCE)
+    baseline = BaselineRun((Micro(-48_000),) * 20 + (Micro(-148_000),) * 12, PROGRESS, TOLERANCE)
     return compute_cumulative_scores(scores, (Micro(2_000),) * 32, baseline)
 
 

@@ -2,6 +2,7 @@
 
 import base64
 import json
+import struct
 from dataclasses import replace
 
 import pytest
@@ -14,12 +15,14 @@ from zarathustra.formats.limits import MAX_REPORT_BYTES
 from zarathustra.formats.report import check_report, conclude, find_standard_error, read_evaluation
 
 CHAMPION, CHALLENGER = [Micro(-900_000)] * 32, [Micro(-890_000)] * 32
-BASELINE = BaselineRun((Micro(-1_000_000),) * 32, PaidProgress(paid_gain=60_000, min_gain=1_000))
+BASELINE = BaselineRun(
+    (Micro(-1_000_000),) * 20 + (Micro(-1_200_000),) * 12, PaidProgress(paid_gain=60_000, min_gain=1_000)
+)
 REPORT = conclude_rounds(CHAMPION, CHALLENGER, baseline=BASELINE).report
 
 
 def test_report_has_stable_bytes() -> None:
-    packed = "//JEYP/yRGD/8kRg" * 10 + "//JEYP/yRGD/8mtw" + "//JrcP/ya3D/8mtw" * 10 + "//JrcP/wvcD/8L3A"
+    packed = base64.b64encode(struct.pack(">96i", *CHAMPION, *CHALLENGER, *BASELINE.rounds)).decode()
     assert json.loads(REPORT) == {
         **dict.fromkeys(("taskId", "inputHash"), "0x" + "00" * 32),
         "format": "report/4",
@@ -32,7 +35,7 @@ def test_report_has_stable_bytes() -> None:
         "gainLowerBound": 50_000,
         "paidGain": 60_000,
         "minGain": 1_000,
-        "packedRounds": packed + "//C9wP/wvcD/8L3A" * 10,
+        "packedRounds": packed,
     }
     assert read_evaluation(REPORT).gain_lower_bound == 50_000
 

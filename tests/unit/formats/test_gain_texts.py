@@ -6,7 +6,6 @@ import pytest
 
 from tests.kit.goals import REWARDS, score, write_evaluator
 from zarathustra.core.project import RewardRule
-from zarathustra.core.rewards import Ledger
 from zarathustra.formats.gain_texts import compute_progress, describe_next_step, explain_miss, format_proven_gain
 from zarathustra.formats.measures import describe_evaluator
 
@@ -79,15 +78,3 @@ def test_extreme_scores_can_be_shown(measure, start):
     text = describe_next_step(measure, start, SimpleNamespace(**REWARDS)) + measure.format_gain(-(2**62), start)
     assert len(text) < 100
     assert "inf" not in text
-
-
-@pytest.mark.parametrize(
-    ("paid_halvings", "remainder", "reward"),
-    [(0.5, 10**18, "0.155"), (1.2, 10**18, "0.104"), (0.5, None, "0.104"), (0.5, 12 * 10**16, "0.12")],
-    ids=["unpaid progress", "overpaid", "an earlier market", "little is left"],
-)
-def test_next_step_includes_the_champions_unpaid_progress(paid_halvings, remainder, reward):
-    terms = SimpleNamespace(**REWARDS | {"reward_rule": RewardRule.CAPPED})
-    baseline, champion = score(0.8), score(0.4)
-    ledger = Ledger(baseline, round(paid_halvings * terms.reward_rate * (champion - baseline)), remainder)
-    assert describe_next_step(LOSS, champion, terms, ledger=ledger).endswith(f"0.2000 earns up to {reward} ETH")

@@ -11,12 +11,14 @@ from tests.kit.signing.operators import make_keys, seal_operators
 from zarathustra.core.digests import TaskRewards
 from zarathustra.core.errors import Retry
 from zarathustra.core.outcomes import Code
+from zarathustra.core.reasons import Reason
 from zarathustra.core.task import Task
 from zarathustra.core.types import Micro, Seed, Wei
 from zarathustra.formats.report import read_evaluation
 from zarathustra.operator.assessment import Assessment, Assessor, is_withheld
 from zarathustra.store.memory import MemoryStore
 from zarathustra.store.unixfs import compute_cid
+from zarathustra.wire.evaluator import EvaluateRequest, EvaluateResult
 
 BASELINE = make_model(400_000)
 WIN = Artefacts(evaluator=goal_evaluator(), champion=make_model(500_000), challenger=make_model(510_000))
@@ -30,6 +32,17 @@ class Scene:
     def __init__(self) -> None:
         self.files = MemoryStore()
         self.artefacts, self.evaluator = ArtefactStore(self.files), ModelEvaluator()
+        self.baseline_error: Reason | None = None
+
+    async def _evaluate(self, request: EvaluateRequest) -> EvaluateResult:
+        """Evaluate, with a baseline that is far worse in twelve rounds, so that the test is noisy."""
+        result = await self.evaluator.evaluate(request)
+        if request.champion != BASELINE:
+            return result
+        if self.baseline_error:
+            raise Retry(self.baseline_error, "the baseline was not scored")
+        rounds = result.champion_rounds
+        return replace(result, champion_rounds=(*rounds[:20], *(Micro(0),) * 12))
 
     async def open(self, artefacts: Artefacts, *, baseline: bytes = BASELINE, paid_gain: int = 60_000) -> Task:
         task = await open_task(FakeChain(seal_operators(make_keys(0))), self.files, artefacts)
@@ -37,7 +50,7 @@ class Scene:
         return replace(task, input=replace(task.input, rounds=32, rewards=rewards))
 
     async def assess(self, task: Task) -> Assessment:
-        assessor = Assessor(self.artefacts, self.evaluator.evaluate)
+        assessor = Assessor(self.artefacts, self._evaluate)
         return await assessor.assess(task, Seed(b"\x05" * 32), gives_up_on_challenger=True)
 
 
@@ -76,6 +89,19 @@ async def test_win_stands_if_the_baseline_fails(scene: Scene, baseline: bytes) -
     found = await scene.assess(await scene.open(WIN, baseline=baseline))
     assert (found.scores.code, found.reason) == (Code.VALID, None)
     assert found.scores.gain_lower_bound == pytest.approx(10_000, abs=1)
+
+
+@pytest.mark.parametrize("reason", [Reason.TIMEOUT, Reason.MEMORY, Reason.CRASH])
+async def test_win_stands_if_the_baseline_exceeds_the_machines_limits(scene: Scene, reason: Reason) -> None:
+    scene.baseline_error = reason
+    found = await scene.assess(await scene.open(WIN))
+    assert found.scores.gain_lower_bound == pytest.approx(10_000, abs=1)
+
+
+async def test_outage_during_the_baselines_run_does_not_lower_the_reward(scene: Scene) -> None:
+    scene.baseline_error = Reason.EVALUATOR_UNREACHABLE
+    with pytest.raises(Retry):
+        await scene.assess(await scene.open(WIN))
 
 
 @pytest.mark.parametrize("artefacts", [WIN, MISS])

@@ -14,7 +14,6 @@ from zarathustra.core.offers import Offer, find_min_pool
 from zarathustra.core.project import Project, ProjectParams, RewardRule, SubmissionStatus
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Address, Micro, ProjectId, Wei
-from zarathustra.formats.gain_texts import estimate_paid_gain
 from zarathustra.formats.measures import Measure
 from zarathustra.sdk.network.client import Reader
 from zarathustra.sdk.projects.definition import Terms
@@ -108,8 +107,6 @@ async def fetch_best_offer(reader: Reader, project_id: ProjectId, measure: Measu
     headroom = measure.find_headroom(project.champion_score, project.min_gain) if measure.test_rows is None else None
     offer = await fetch_offer(reader, project_id, project)
     unpaid = rewards.compute_unpaid(project, project.ledger, project.champion_score + (headroom or 0))
-    if headroom is not None:
-        headroom = estimate_paid_gain(measure, project, project.ledger, champion=project.champion_score, gain=headroom)
     return offer.limit_to(
         headroom, min_gain=project.min_gain, rule=project.reward_rule, rate=project.reward_rate, unpaid=unpaid
     )
@@ -126,7 +123,7 @@ def estimate_remaining_reward(project: Project, offer: Offer, measure: Measure) 
     if headroom is None:
         return offer.pool
     ledger, champion = rewards.Ledger.of(project), project.champion_score
-    price = terms.reward_rate * estimate_paid_gain(measure, terms, ledger, champion=champion, gain=headroom)
+    price = terms.reward_rate * headroom
     unpaid = rewards.compute_unpaid(terms, ledger, champion + headroom)
     capped_price = price if unpaid is None else min(price, unpaid)
     affordable = min(offer.pool, capped_price)

@@ -87,7 +87,6 @@ from zarathustra.core.project import ProjectStatus, RewardRule, SubmissionStatus
 from zarathustra.core.reasons import Reason
 from zarathustra.core.rewards import compute_unpaid
 from zarathustra.core.types import BlockNumber
-from zarathustra.formats.gain_texts import estimate_paid_gain
 from zarathustra.formats.measures import OWN_CODE, Ceilings, Measure
 from zarathustra.wire.codec import decode_as
 
@@ -492,8 +491,6 @@ def _add_best_offer(project: Project, offer: Offer) -> Project:
         rule, rate = RewardRule[terms.reward_rule], int(terms.reward_rate)
         unpaid = compute_unpaid(terms.rewards, project.ledger, champion + (headroom or 0))
         project = replace(project, has_reached_goal=measure.has_reached_goal(champion))
-        if headroom is not None:
-            headroom = estimate_paid_gain(measure, terms.rewards, project.ledger, champion=champion, gain=headroom)
         offer = offer.limit_to(headroom, min_gain=terms.min_gain, rule=rule, rate=rate, unpaid=unpaid)
     return replace(
         project,

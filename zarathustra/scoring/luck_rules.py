@@ -14,6 +14,9 @@ Otherwise the step test asks whether the entry knows something that the baseline
 A t-test trusts the variance that it sees. So it would pass a bet that usually wins a little and rarely loses much, such
 as turning 99 % into 100 % on thirty rows. The step's variance is therefore at least what the baseline itself expects.
 
+One sample with a huge gain would fail both tests, because it swells the variance as much as the sum. So each test also
+passes if it does with the largest steps and gains capped.
+
 Sums have a fixed order and nothing comes from libm, so every machine decides alike.
 """
 
@@ -39,6 +42,7 @@ CONVERGED: Final = 1e-3  # the largest change of a log probability in the last s
 PRIOR_ROWS: Final = 0.5  # added to each class, so that the bias of an absent one stays finite
 # Log probabilities are clipped here, or a few confident rows would decide a fit and the size of a step.
 MIN_LOG_PROBABILITY: Final = -30.0
+SAMPLES_PER_CAPPED: Final = 20
 
 
 @dataclass(frozen=True, eq=False)
@@ -103,20 +107,32 @@ def compare_rows(rule: LuckRule, baseline: PredictedRows, entry: PredictedRows) 
         expected = sum_columns(probabilities * np.square(centered))[:, 0]
     else:
         expected = baseline.average(old.losses) * np.square(step[:, 0])
-    min_variance = sum_in_order(np.square(baseline.weights) * expected)
     return Comparison(
         rule,
-        step=_standardize(baseline, sum_columns(old.slopes * step)[:, 0], min_variance),
-        paired=_standardize(baseline, old.losses - new.losses, 0.0),
+        step=_test_gain(baseline, sum_columns(old.slopes * step)[:, 0], expected),
+        paired=_test_gain(baseline, old.losses - new.losses, np.zeros_like(expected)),
         rescaled_share=_compute_share(rule, baseline, old, new),
     )
 
 
-def _standardize(rows: PredictedRows, terms: Vector, min_variance: float) -> float:
-    """Return the weighted sum of the rows' terms, in standard errors."""
+def _test_gain(rows: PredictedRows, terms: Vector, expected: Vector) -> float:
+    """Return the weighted sum of the rows' terms in standard errors, given each term's `expected` variance."""
     samples = np.unique(rows.samples, return_inverse=True)[1]
     totals = np.bincount(samples, rows.weights * terms).astype(np.float64)  # adds row by row
-    variance = max(sum_in_order(np.square(totals)), min_variance)
+    variances = np.bincount(samples, np.square(rows.weights) * expected).astype(np.float64)
+    # The expected variances follow from the outputs, so shortening a step cannot select lucky targets.
+    capped_variances = np.minimum(variances, _find_cap(variances))
+    shortened = totals * np.sqrt(np.divide(capped_variances, variances, out=np.ones_like(totals), where=variances > 0))
+    capped = np.minimum(shortened, _find_cap(np.abs(shortened)))
+    return max(_standardize(totals, variances), _standardize(capped, capped_variances))
+
+
+def _find_cap(sizes: Vector) -> float:
+    return float(np.sort(sizes)[-1 - len(sizes) // SAMPLES_PER_CAPPED])
+
+
+def _standardize(totals: Vector, min_variances: Vector) -> float:
+    variance = max(sum_in_order(np.square(totals)), sum_in_order(min_variances))
     return sum_in_order(totals) / sqrt(variance) if variance else 0.0
 
 

@@ -100,6 +100,20 @@ def test_certainty_on_rows_that_happen_to_be_right_does_not_pass():
     assert not passes(comparison)
 
 
+def test_huge_gain_on_one_row_or_group_does_not_cost_the_prize():
+    outlier = 60.0 * (np.arange(ROWS) == 0)
+    assert passes(compare(NUMBERS, KNOWN + MISSED + outlier, KNOWN, KNOWN + MISSED + outlier), 10_000)
+    groups = np.maximum(np.arange(ROWS) // 5, 120.0)  # the first has 40 % of the rows
+    assert passes(compare(NUMBERS, KNOWN + MISSED + 0.3 * NOISE, KNOWN, KNOWN + MISSED, samples=groups), 10_000)
+    skewed = np.exp(KNOWN + MISSED)
+    assert passes(compare(NUMBERS, skewed, np.exp(KNOWN + 0.5), skewed), 10_000)
+
+
+def test_guessing_one_outlier_does_not_pass():
+    outlier = 60.0 * (np.arange(ROWS) == 0)
+    assert not passes(compare(NUMBERS, VALUES + outlier, KNOWN, KNOWN + outlier))
+
+
 def test_lucky_level_of_a_few_groups_passes_as_rows_but_not_as_groups():
     groups = np.arange(ROWS) // 300
     levels = np.array([1, -1, 0.5, 1, -1])[groups]

@@ -36,7 +36,7 @@ PENDING_COMMIT_GAS: Final = 6_000  # a commit reads each pending submission, and
 OPENING: Final = GasUse(150_000, slots=6)  # a reveal, or an `advance`, that opens a task
 OFFER: Final = GasUse(200_000, slots=8)  # one that opens a task
 
-BATCH: Final = GasUse(30_000, slots=1)  # the first one fills the count of entries
+BATCH: Final = GasUse(30_000)
 REGISTRATION: Final = GasUse(6_000, slots=1)  # each one in a batch
 FIRST_CHOICE: Final = GasUse(160_000, slots=6)
 AVERAGE_CHOICE: Final = GasUse(90_000, slots=2)
@@ -44,7 +44,8 @@ CLAIM: Final = GasUse(190_000, slots=12)  # a competition's first, with a token'
 TURN: Final = GasUse(300_000, slots=10)  # entering and revealing
 PAYOUT: Final = GasUse(150_000, slots=3, accounts=1)  # naming a payee, or sending a prize to an ordinary wallet
 EXTENSION: Final = GasUse(160_000, slots=4)
-# One competition's claims, moves, payees, reveal, refunds and payout. Half is enough for one claim and one move.
+# One competition's count of entries, claims, moves, payees, reveal, refunds and payout. Half is enough for one claim
+# and one move.
 RELAYER_DUTIES: Final = GasUse(950_000, slots=70)
 
 OPERATOR: Final = GasUse(380_000, slots=10)  # its registration, with a token's approval

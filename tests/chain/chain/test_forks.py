@@ -137,6 +137,7 @@ async def test_schedule_and_transfers_follow_the_fork(tmp_path):
         assert await fetch_gas_schedule(rpc) == AMSTERDAM
 
 
+ENTRY_COUNT = gas.GasUse(0, slots=1)  # a competition's first entry fills it, from the reserve for RELAYER_DUTIES
 IN_GATE = {("amsterdam", NEWEST, "ETH"), ("fork at claim", FIFTH, "USDC")}
 COMPETITIONS = [
     pytest.param(
@@ -162,7 +163,7 @@ async def test_best_free_entry_is_paid_to_a_new_wallet(market, currency, tmp_pat
     ):
         contest = await publish(prepared, token)
         await market.rpc.mine_to(REGISTERING - 1)
-        async with covered_by(market, gas.BATCH, *[gas.REGISTRATION] * 3):
+        async with covered_by(market, ENTRY_COUNT, gas.BATCH, *[gas.REGISTRATION] * 3):
             entrants = await register_all(running, contest, [BAD, BEST, GOOD])
         for entrant in entrants:
             await entrant.leave_encrypted()
@@ -183,7 +184,7 @@ async def test_entrant_who_pays_its_own_gas_wins_within_the_quotes(market, tmp_p
     async with prepare_contest(market, tmp_path) as prepared:
         usdc = await offer_usdc(market, prepared.entrant(0).address)
         contest = await publish(prepared, usdc.address)
-        async with covered_by(market, gas.BATCH, gas.REGISTRATION):
+        async with covered_by(market, ENTRY_COUNT, gas.BATCH, gas.REGISTRATION):
             await contest.register(0, BEST)
         await contest.release()
         async with covered_by(market, gas.CLAIM):
@@ -208,11 +209,11 @@ async def test_choices_stay_within_their_quotes(market, tmp_path):
         student = await running.sign_in(ACCOUNTS[CONTRIBUTOR])
         domain = student.digests.holdout_domain(1)
         admission = sign_admission(domain, create_join_code(domain, 1, ACCOUNTS[OWNER], ACCOUNTS[2]), student.account)
-        async with covered_by(market, *[gas.AVERAGE_CHOICE] * 5):
+        async with covered_by(market, ENTRY_COUNT, *[gas.AVERAGE_CHOICE] * 5):
             for sequence in range(1, 6):
                 entries = (bytes([sequence]) * 32, bytes([sequence + 1]) * 32)
                 await student.choose(1, Choice(entries, sequence), admission)
-                async with covered_by(market, gas.FIRST_CHOICE):
+                async with covered_by(market, ENTRY_COUNT, gas.FIRST_CHOICE):
                     await running.work()
 
 

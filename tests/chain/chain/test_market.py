@@ -85,8 +85,8 @@ UNKNOWN_TASK = TaskId(b"\x01" * 32)
 SLOW_EVENTS = {"OperatorExited"}
 # These need a second market, an author's signature or a slow model. The property tests decode them.
 RARE_EVENTS = {"FeesClaimedIn", "SubmissionPaidFor", "TaskUnfinished"}
-# These need a stake below the minimum, or an extended task, which has its own test.
-RARE_EVENTS |= {"OperatorJailed", "OperatorUnjailed", "SubmissionExtended"}
+# These need a stake below the minimum, or an extended task or an overtaken offer, which have their own tests.
+RARE_EVENTS |= {"OperatorJailed", "OperatorUnjailed", "SubmissionExtended", "SubmissionReturned"}
 # These need a gate or a competition, which have their own tests.
 RARE_EVENTS |= {"GateNamed", *(fact.__name__ for fact in get_args(HoldoutFact))}
 RARE_EVENTS |= {"PerformerGuilty"}  # emitted only by contracts up to 0.3.0

@@ -256,4 +256,5 @@ def describe_worth(returned: SubmissionReturned, token: Token) -> str:
         return ""
     if not worth:
         return "Judging by its offer, it would earn nothing now."
-    return f"Judging by its offer, it would earn about {token.format(worth)} now if it is submitted again."
+    rounded = round(worth, 2 - len(str(worth)))  # to two significant digits
+    return f"Judging by its offer, it would earn about {token.format(rounded)} now if it is submitted again."

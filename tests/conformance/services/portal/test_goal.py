@@ -20,7 +20,7 @@ from zarathustra.core.project import RewardRule
 from zarathustra.formats.score_scale import WRAPPER_HEADING
 from zarathustra.store.memory import MemoryStore
 
-OFFER = "loss 0.05000 → 0.02500 earns up to 0.153 ETH"  # 0.1488 × ln 32, less the four rewards so far
+OFFER = "loss 0.05000 → 0.02500 earns up to 0.104 ETH"
 
 
 def with_losses(blocks, champion, challenger, bound=0):

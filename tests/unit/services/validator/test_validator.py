@@ -141,7 +141,7 @@ async def test_validator_abstains_on_a_score_mismatch_unless_scores_are_known_to
 
 @pytest.mark.parametrize(
     ("known", "later", "reason"),
-    [(b"report/1", b"report/4", "bad_format"), (b"approximate", b"bootstrap", "score_mismatch")],
+    [(b"report/1", b"report/9", "bad_format"), (b"approximate", b"bootstrap", "score_mismatch")],
 )
 async def test_validator_abstains_on_a_score_mismatch_in_a_report_from_a_newer_release(
     scene: Scene, task: Task, site: Site, known: bytes, later: bytes, reason: str

@@ -2,8 +2,11 @@
 
 Such a repair has a huge measured gain, and its seller can retry with a price until an easy seed loosens the cap. The
 cumulative reward must not pay for that.
+
+`python -m benchmarks.market.small_steps` prints a quick sample of both as JSON.
 """
 
+import json
 from collections.abc import Iterator
 from itertools import product
 from typing import Final, NamedTuple
@@ -40,14 +43,31 @@ class Repairs(NamedTuple):
     cycles: int
 
 
+class EarlierMarket(Simulation):
+    """A project on a market without the cumulative reward."""
+
+    def __init__(self, project: Project, rng: np.random.Generator, baseline: Model) -> None:
+        super().__init__(project.to_earlier_market(), rng, baseline)
+
+
+def main() -> None:
+    shares = {}
+    for name, family, improvement in HONEST_CASES:
+        project = create_project(family, ROUNDS, improvement, np.random.default_rng(0))
+        shares[f"{name}, {improvement}"] = measure_honest_pay(Simulation, project, 20, runs=20)
+    skill, project = 0.05, create_project(losses.sample_proportional, ROUNDS, 0.02, np.random.default_rng(0))
+    profit = measure_profit(project, skill, Repairs(price=0.09, cycles=3), range(20))
+    print(json.dumps({"twenty steps": shares, "repairs": profit / skill}))
+
+
 def iter_honest_rows() -> Iterator[Row]:
     """Honest pay in % of the price of the champion's true progress. In brackets, without the cumulative reward."""
     step_counts = (1, 3, 20)
     yield "losses", "goal", "noise", *(f"{steps} steps" for steps in step_counts)
     for name, family, improvement in HONEST_CASES:
         project = create_project(family, ROUNDS, improvement, np.random.default_rng(0))
-        markets = project, project.to_earlier_market()
-        shares = ([measure_honest_pay(market, steps) for market in markets] for steps in step_counts)
+        rules = Simulation, EarlierMarket
+        shares = ([measure_honest_pay(rule, project, steps) for rule in rules] for steps in step_counts)
         cells = (f"{100 * cumulative:.0f} ({100 * earlier:.0f})" for cumulative, earlier in shares)
         yield name, f"{improvement:.1%}", f"{project.noise:.1%}", *cells
 
@@ -61,9 +81,9 @@ def iter_attack_rows() -> Iterator[Row]:
         yield f"{improvement:.0%}", f"{project.noise:.1%}", skill, *(f"{profit / skill:.2f}" for profit in profits)
 
 
-def measure_honest_pay(project: Project, steps: int, runs: int = RUNS) -> float:
+def measure_honest_pay(rule: type[Simulation], project: Project, steps: int, runs: int = RUNS) -> float:
     """Return the pay for nine tenths of the way in equal steps, as a share of the last champion's progress."""
-    simulations = [Simulation(project, np.random.default_rng(seed), Model()) for seed in range(runs)]
+    simulations = [rule(project, np.random.default_rng(seed), Model()) for seed in range(runs)]
     pay = sum(improve(simulation, 0.9, steps) for simulation in simulations)
     return pay / sum(simulation.champion.progress for simulation in simulations)
 
@@ -99,3 +119,7 @@ def _sell_repairs(simulation: Simulation, skill: float, strategy: Repairs) -> No
 def _compute_smallest_step(project: Project) -> float:
     """Return the progress that safely reaches the minimum gain."""
     return 1.05 * project.prices.min_gain / MICRO / project.way
+
+
+if __name__ == "__main__":
+    main()

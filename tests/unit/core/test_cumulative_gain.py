@@ -1,12 +1,12 @@
 """Tests the cumulative reward's rule, and what it pays for small steps in the benchmark's projects."""
 
-import numpy as np
+import json
+import subprocess
+import sys
+
 import pytest
 
-from benchmarks.market.losses import Family
-from benchmarks.market.project import create_project
-from benchmarks.market.simulation import ROUNDS
-from benchmarks.market.small_steps import HONEST_CASES, Repairs, measure_honest_pay, measure_profit
+from tests.kit.paths import ROOT
 from tests.kit.worst_half import to_scores
 from zarathustra.core.cumulative_gain import (
     BaselineRun,
@@ -86,13 +86,8 @@ def test_clear_win_or_miss_approves_no_other_side() -> None:
     assert not scores_agree(certify(1_100), certify(999), TOLERANCE)
 
 
-@pytest.mark.parametrize(("name", "family", "improvement"), HONEST_CASES)
-def test_twenty_small_steps_earn_most_of_their_worth(name: str, family: Family, improvement: float) -> None:
-    project = create_project(family, ROUNDS, improvement, np.random.default_rng(0))
-    assert 0.85 <= measure_honest_pay(project, 20, runs=20) <= 1.01, name
+def test_twenty_small_steps_earn_most_of_their_worth_and_repairs_only_real_progress() -> None:
+    found = json.loads(subprocess.check_output([sys.executable, "-m", "benchmarks.market.small_steps"], cwd=ROOT))
 
-
-def test_selling_the_repair_of_a_hidden_failure_earns_only_real_progress() -> None:
-    skill, (_, proportional, _) = 0.05, HONEST_CASES[-1]
-    project = create_project(proportional, ROUNDS, 0.02, np.random.default_rng(0))
-    assert measure_profit(project, skill, Repairs(price=0.09, cycles=3), range(20)) <= skill
+    assert 0.85 <= min(found["twenty steps"].values()) <= max(found["twenty steps"].values()) <= 1.01, found
+    assert found["repairs"] <= 1

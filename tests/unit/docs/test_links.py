@@ -91,6 +91,7 @@ def test_pages_that_the_website_links_to_exist_with_their_headings() -> None:
     texts = (text for _, text in read_tracked("services/portal/pages/templates/*"))
     links = {link for text in texts for link in re.findall(r'"/(docs/[^"]+)"', text)}
     assert "docs/index.html" in links
+    links = {link for link in links if not link.startswith("docs/search.html?")}  # the site's build adds that page
     pages = (link.replace("index.html", "README.md").replace(".html", ".md") for link in links)
     assert [page for page in pages if not resolves(page, ROOT / "README.md")] == []
 

@@ -42,7 +42,7 @@ def test_every_request_type_round_trips_in_sequence() -> None:
 
 
 def test_response_size_limit_equals_a_run_with_the_most_losses() -> None:
-    longest = ModelRun(SCORES, np.broadcast_to(np.int64(0), MAX_LOSSES))
+    longest = ModelRun(SCORES, np.broadcast_to(np.int64(0), MAX_LOSSES), rows=np.empty((0, 0)))
     assert max_response_bytes(len(SCORES)) == len(encode_run(longest))
 
 

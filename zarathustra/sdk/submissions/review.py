@@ -63,7 +63,8 @@ class Review:
             has_python = await check.fetch_has_python_evaluator(project_id)
             return [Finding(Rule.UNSEALED_MODEL, f"{why} {PYTHON_WARNING}" if has_python else why)]
         max_attempts, size = self.pricing.project.max_attempts, count_data_bytes(model)
-        submissions = len(attempts.finished) + 1  # each one can leak another part
+        scored = [stored for stored in attempts.finished.values() if stored.opening]  # a returned offer has had no task
+        submissions = len(scored) + 1  # each one can leak another part
         is_small = size <= compute_exposed_size(max_attempts, submissions)
         if not is_small or not await check.fetch_has_python_evaluator(project_id):
             return []

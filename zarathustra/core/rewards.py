@@ -122,6 +122,12 @@ def compute_unpaid(terms: RewardTerms, ledger: Ledger, score: int) -> Wei | None
     return Wei(unpaid if ledger.remainder is None else min(unpaid, ledger.remainder))
 
 
+def is_limited_by_pool(terms: RewardTerms, ledger: Ledger, score: int) -> bool:
+    """Return whether the pool has less left than a model with this score could otherwise earn."""
+    unpaid = compute_unpaid(terms, ledger, score)
+    return unpaid is not None and unpaid == ledger.remainder and unpaid < terms.max_reward
+
+
 def compute_score_to_beat(terms: RewardTerms, ledger: Ledger, champion: int) -> int:
     """Return the lowest score that has the minimum gain over the champion's, and that the cap lets win."""
     if not _is_capped(terms, ledger):

@@ -106,7 +106,12 @@ def _describe_goal_win(one: Submission, project: Project, metric: Metric) -> str
     champion, challenger = one.champion_score or 0, one.challenger_score or 0
     won = format_token_amount(one.reward, project.token, project.unit) if one.reward else "the reward"
     reduction = explain_reduction(
-        project.terms.rewards, gain=one.gain_lower_bound or 0, reward=int(one.reward or 0), token=get_token(project)
+        project.terms.rewards,
+        project.ledger,
+        score=challenger,
+        gain=one.gain_lower_bound or 0,
+        reward=int(one.reward or 0),
+        token=get_token(project),
     )
     change = metric.measure.format_change(champion, challenger)
     earlier = explain_paid_gain(

@@ -257,4 +257,4 @@ def describe_worth(returned: SubmissionReturned, token: Token) -> str:
     if not worth:
         return "Judging by its offer, it would earn nothing now."
     rounded = round(worth, 2 - len(str(worth)))  # to two significant digits
-    return f"Judging by its offer, it would earn about {token.format(rounded)} now if it is submitted again."
+    return f"Judging by its offer, it would earn about {token.format(rounded)} now. Submit it again with a new price."

@@ -21,7 +21,14 @@ from zarathustra.core.outcomes import SCORED, Code, Outcome
 from zarathustra.core.project import Project, RewardRule
 from zarathustra.core.promotion import ModelRun, Scores
 from zarathustra.core.reasons import LaterReason, Reason
-from zarathustra.core.rewards import Ledger, compute_payout, compute_reward, compute_unpaid, is_paid_for
+from zarathustra.core.rewards import (
+    Ledger,
+    compute_payout,
+    compute_reward,
+    compute_unpaid,
+    is_limited_by_pool,
+    is_paid_for,
+)
 from zarathustra.core.statistics.worst_half import compute_standard_error, pool_scores
 from zarathustra.core.types import ZERO_ADDRESS, Address, Cid, Micro, ProjectId, Seed, Wei
 from zarathustra.files.weights import fit_submission
@@ -116,9 +123,11 @@ class Trial:
         best_reward: What a perfect model would earn now in a continuous project.
         findings: A wasted bond or fee, clipped losses, the cap, noise, no sandbox, other versions, or missing funds.
         next_step: In a project with a goal, a sentence on what the next halving or step from the champion earns.
-        cap_loss: The expected share of the reward, from 0 to 1, that the cap takes because its progress is paid for.
+        cap_loss: The expected share of the reward, from 0 to 1, that the cap takes because its progress is paid for,
+            or that the pool lacks.
         examples: In a text project, a few new prompts with the owner's answers and your model's completions.
         reward_text: In a continuous project, `reward` with its token's symbol, such as "12.5 USDC".
+        is_pool_short: Whether the pool's remainder causes `cap_loss`, and not the cap.
         cumulative_gain: If the cumulative reward pays for more than `gain_lower_bound`, the gain that it pays for: the
             proven gain over the baseline, less all that earlier winners were paid for. Otherwise None.
     """
@@ -146,6 +155,7 @@ class Trial:
     examples: tuple[TextSample, ...] = ()
     reward_text: str = ""
     cumulative_gain: Micro | None = None
+    is_pool_short: bool = False
 
     def __repr__(self) -> str:
         warning = summarize(self.findings)
@@ -339,6 +349,9 @@ def check_cap_loss(trial: Trial) -> list[Finding]:
     """Return a warning if the project's cap reduces the model's expected reward."""
     if trial.cap_loss < NOTABLE_CAP_LOSS:
         return []
+    if trial.is_pool_short:
+        message = f"The pool lacks about {trial.cap_loss:.0%} of what this model's gain is worth."
+        return [Finding(Rule.REDUCED_REWARD, message, "To be paid in full, ask the owner to top it up first.")]
     message = (
         f"The cap takes about {trial.cap_loss:.0%} of this model's reward, because the project has already paid for "
         f"that progress since its baseline. This estimate is from {trial.drawings * trial.rounds} rounds, and can be "
@@ -537,6 +550,7 @@ def build_trial(
         promotion_chance=chance,
         drawings=len(pairs),
         cap_loss=cap_loss,
+        is_pool_short=is_limited_by_pool(project.params, Ledger.of(project), scores.challenger_score),
     )
 
 

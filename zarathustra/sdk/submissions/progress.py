@@ -56,7 +56,7 @@ class Progress:
         kind: In a competition with a checked test set, whether the submission is that check or an entrant's claim.
         miss: Why a model of a continuous project got NOT_IMPROVED. `explanation` includes it.
         reward: In a continuous project, a winner's reward and the time from which it can be withdrawn.
-        reduction: Why the cap reduced that reward, if it did. `explanation` includes it.
+        reduction: Why the cap or the pool reduced that reward, if it did. `explanation` includes it.
         prize: The formatted amount that the submission has won in a finished competition, if it has.
         lost_bond: The loss as text, such as "0.01 ETH of 0.03 ETH". It is empty after a win, or if it is unknown.
         lost_bond_wei: In a continuous project, the part of a final submission's bond that was not refunded. It is None
@@ -312,7 +312,8 @@ async def _format_lost_bond(reader: Reader, project: StoredProject, lost: Wei) -
 def _explain_reduction(project: StoredProject, submission: Submission, reward: Reward) -> str:
     from zarathustra.formats.cap_texts import explain_reduction  # loads numpy
 
-    return explain_reduction(project, gain=submission.gain_lower_bound, reward=reward.amount, token=reward.token)
+    score, gain = submission.challenger_score, submission.gain_lower_bound
+    return explain_reduction(project, project.ledger, score=score, gain=gain, reward=reward.amount, token=reward.token)
 
 
 async def _fetch_reason(reader: Reader, report_cid: Cid) -> Reason | None:

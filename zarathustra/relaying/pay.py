@@ -11,7 +11,7 @@ from zarathustra.core.promotion import Scores
 from zarathustra.core.statistics.step_test import estimate_passing_share
 from zarathustra.core.types import Micro
 from zarathustra.formats.measures import Measure
-from zarathustra.relaying.responses import Baseline
+from zarathustra.relaying.responses import Baseline, Evidence, Ranking
 from zarathustra.starter_kit.prize import ANY_GAIN, Prize
 
 ONLY_AN_ESTIMATE: Final = "This is an estimate, because other rows decide the prize."
@@ -110,6 +110,14 @@ def explain_no_winner(prize: Prize, *, best_gain: int | None, best_certified: in
         return "Nobody won, because no entry was scored on the test set."
     reason = explain_pay(prize, gain=best_gain, certified=best_certified, winning_gain=None, is_over=True)
     return f"Nobody won. The best entry{reason.removeprefix('It')}" if reason else ""
+
+
+def explain_unpaid_ranking(prize: Prize, ranking: Ranking) -> str:
+    """Like `explain_no_winner`, for a relayer's ranking. Returns "" if only entrants vouch for its scores."""
+    for row in ranking.rows:
+        if row.score is not None and row.evidence in (Evidence.VERIFIED, Evidence.CHECKED):
+            return explain_no_winner(prize, best_gain=row.score - ranking.baseline_score, best_certified=row.gain)
+    return ""
 
 
 def describe_luck_obstacle(prize: Prize, scores: Scores) -> str:

@@ -15,8 +15,9 @@ from zarathustra.relaying.pay import (
     estimate_pay,
     explain_no_winner,
     explain_pay,
+    explain_unpaid_ranking,
 )
-from zarathustra.relaying.responses import Baseline
+from zarathustra.relaying.responses import Baseline, Evidence, Ranking, RankingRow
 from zarathustra.starter_kit.prize import Prize
 
 RMSE = Measure("regression", "rmse", "", 0, 1, name="RMSE", factor=-1_000, test_rows=1_500, is_plain_gain=True)
@@ -121,3 +122,12 @@ def test_prize_names_its_rule_and_promises_no_score_that_is_sure_to_win():
         "0.57 ETH, and all 1 ETH for a gain of 50 in RMSE."
     )
     assert STEP.winning_score is RESCALED.winning_score is None
+
+
+def test_ranking_without_a_winner_is_explained_by_its_best_checked_entry():
+    boast = RankingRow(1, bytes(20), "", -1, Evidence.SELF_REPORTED, False, None, None)
+    lucky = replace(boast, place=2, score=-399_000, evidence=Evidence.CHECKED, gain=0)
+    assert explain_unpaid_ranking(STEP, Ranking(-400_000, True, (boast,))) == ""
+    reason = explain_unpaid_ranking(STEP, Ranking(-400_000, True, (boast, lucky)))
+    assert reason.startswith("Nobody won. The best entry scored better than the baseline by 1 in RMSE")
+    assert "test against luck" in reason

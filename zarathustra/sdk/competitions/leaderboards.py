@@ -17,6 +17,7 @@ from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Address, Micro, ProjectId
 from zarathustra.formats.measures import Measure, format_number
 from zarathustra.relaying.client import RelayerClient
+from zarathustra.relaying.pay import explain_unpaid_ranking
 from zarathustra.relaying.precision import estimate_step
 from zarathustra.relaying.public_split import build_public_split
 from zarathustra.relaying.ranking import Result, rank_board, rank_results
@@ -51,7 +52,7 @@ class Leaderboards:
         measure: The metric. Its `to_value` converts a score to the metric's own unit.
         public: The scores on the public rows, which are not test rows. None if the competition has no such rows.
         final: The ranking on the test set. None until that is released.
-        rule: The score that wins and what it earns, in words. After a win, the amount that was paid.
+        rule: The score that wins and what it earns, in words. At the end, what was paid, or why nothing was.
         teams: The members' names of each entrant that has signed a list of them.
         is_invited: Whether entrants are invited. Tables then show their accounts, because they choose their own names.
         host_grades: Whether this is a class whose host grades the entries, and need not release the test set.
@@ -211,6 +212,8 @@ async def fetch_leaderboards(reader: Reader, project_id: ProjectId) -> Leaderboa
     rule = "" if competition.phase.is_over else terms.describe()
     if terms.winner:
         rule = f"The winner got {terms.winner.amount}."
+    elif ranking is not None and competition.phase is Phase.NO_WINNER:
+        rule = explain_unpaid_ranking(terms.prize, ranking)
     host_grades = bool(terms.metadata and terms.metadata.host_grades) and not terms.project.max_reward
     return Leaderboards(terms.measure, board, ranking, rule, teams, competition.is_by_invitation, host_grades)
 

@@ -15,6 +15,7 @@ pytestmark = pytest.mark.torch  # the public API includes modules that import it
 REMOVED: dict[str, tuple[str, ...]] = {
     "`Draft`": ("api Draft(warnings)*", "api Draft needs findings"),
     "`Trial`": ("api Trial(warnings)*",),
+    "`detailsOf`": ("api Competition(details) is Details(*",),  # the default has one more field
 }
 
 

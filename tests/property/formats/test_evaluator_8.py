@@ -96,11 +96,11 @@ def test_graph_must_be_the_owners_and_return_one_number():
         score(mean_evaluator(), architecture=open_architecture())
 
 
-@given(st.sampled_from(["evaluator", "architecture"]), st.integers(0, 14) | st.integers(0, 9999))
+@given(st.sampled_from(["evaluator", "architecture"]), st.integers(0, 15) | st.integers(0, 9999))
 def test_operators_abstain_exactly_on_later_versions(kind, version):
     files = {"evaluator": mean_evaluator(), "architecture": SQUARE}
     files[kind] = json.dumps({"format": f"{kind}/{version}"}).encode()
-    if version > {"evaluator": 13, "architecture": 6}[kind]:
+    if version > {"evaluator": 14, "architecture": 6}[kind]:
         with pytest.raises(Retry, match="needs a newer release"):
             require_known_format(**files)
     else:

@@ -35,7 +35,7 @@ module = torch.nn.Linear(1, 1, bias=False)
 module.load_state_dict({"weight": torch.tensor([[0.75]])})
 draft = create_continuous("own", module, None, "evaluator.py", metric="mae", goal=0.01)
 assert NOTE in " ".join(draft.warnings) and abs(draft.operator_score - 0.25) < 1e-4, draft
-assert NOTE in " ".join(str(check_project("own")).split())
+assert NOTE in " ".join(check_project("own").warnings)
 
 with open("own/evaluator.py", "ab") as file:
     file.write(b"# This is no longer the file that was created here.")

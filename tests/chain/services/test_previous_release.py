@@ -17,6 +17,7 @@ from devnet.parts.anvil import Anvil
 from devnet.parts.ports import find_free_port
 from tests.kit.chain.competition import ENTRANTS, PRIZE_TERMS, Contest
 from tests.kit.chain.market import ACCOUNTS, OPERATOR_KEYS, OWNER, TestMarket, Verdict
+from tests.kit.chain.releases import on_released_contracts
 from tests.kit.paths import ROOT
 from tests.kit.relayer import BOARD_ARTEFACTS, FUNDS, LABELS, RELAYER, RELAYER_KEY, add_release_key
 from tests.kit.released_code import LAST_RELEASE, extract_runnable_release
@@ -25,7 +26,6 @@ from tests.kit.scoring.evaluator_service import wait_until_ready
 from tests.kit.store.stores import serve_store
 from tests.kit.uploads import build_large_model, prepare_for
 from tests.kit.waiting import until, within
-from zarathustra.chain.deployments.deploy import add_gateways
 from zarathustra.chain.deployments.deployment import dump_record
 from zarathustra.chain.gateways import GatewaysContract
 from zarathustra.core.errors import Retry
@@ -154,11 +154,11 @@ class Programs:
 
 
 @pytest.mark.slow
+@on_released_contracts
 @pytest.mark.parametrize("is_client_old", [False, True], ids=["old_services", "old_client"])
 async def test_client_and_peer_work_with_services_of_the_other_release(
     market: TestMarket, anvil: Anvil, tmp_path: Path, is_client_old: bool
 ) -> None:
-    market = replace(market, record=await add_gateways(market.owner, market.rpc, market.record))
     contest = prepare_for(Contest(market, "", tmp_path, project_id=1), MODEL, BASELINE)
     old, new = prepare_releases(contest, anvil)
     client, server = (old, new) if is_client_old else (new, old)
@@ -175,11 +175,11 @@ async def test_client_and_peer_work_with_services_of_the_other_release(
 
 
 @pytest.mark.slow
+@on_released_contracts
 @pytest.mark.parametrize("is_client_old", [False, True], ids=["old_relayer", "old_client"])
 async def test_best_entry_is_kept_by_a_relayer_of_the_other_release(
     market: TestMarket, anvil: Anvil, tmp_path: Path, is_client_old: bool
 ) -> None:
-    market = replace(market, record=await add_gateways(market.owner, market.rpc, market.record))
     contest = add_release_key(Contest(market, "", tmp_path, BOARD_ARTEFACTS))
     old, new = prepare_releases(contest, anvil)
     client, server = (old, new) if is_client_old else (new, old)

@@ -69,18 +69,18 @@ async def test_form_refuses_or_reports_what_could_cost_a_prize(
         await submit("contains an account secret", note=secret)
         await submit("Download its backup", payee=(own := f"0x{account.hex()}"), replaces=WALLET)
         await submit("has no checksum", is_done=True, payee=MISTYPED.lower(), joinCode=ada.code, replaces=own)
-        await tab.unroute(info)
+        await tab.unroute_all(behavior="wait")
         await submit("has no checksum", is_done=True, payee=MISTYPED.lower())
 
-        await tab.route(down := f"{scene.relayers[1].url}/**", lambda route: route.abort())
+        await tab.route(f"{scene.relayers[1].url}/**", lambda route: route.abort())
         for replaced in (MISTYPED, ""):
             await submit("may still go to your earlier address", payee=OTHER, replaces=replaced)
-        await tab.unroute(down)
+        await tab.unroute_all(behavior="wait")
         await submit("your entries goes to", is_done=True, payee=MISTYPED.lower(), replaces=OTHER)
 
         await tab.route(info, list_no_formats)
         await submit("is down or too old", payee=OTHER, replaces=MISTYPED)  # it has the earlier wallet
-        await tab.unroute(info)
+        await tab.unroute_all(behavior="wait")
         await submit("your entries goes to", is_done=True, payee=MISTYPED.lower(), replaces=OTHER)
 
         await tab.clock.set_system_time(time.time() + 3_600)  # a teammate whose clock is ahead

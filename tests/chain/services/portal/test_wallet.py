@@ -37,7 +37,7 @@ from zarathustra.core.errors import ZarathustraError
 from zarathustra.core.outcomes import Outcome
 from zarathustra.core.project import KEY_BLOCKS, RewardRule, SubmissionStatus
 from zarathustra.core.sealing import Seller
-from zarathustra.core.types import Cid, ProjectId, SubmissionIndex, Wei
+from zarathustra.core.types import ProjectId, SubmissionIndex, Wei
 from zarathustra.drafting.baselines.networks import build_random_parameters
 from zarathustra.files.lora import build_empty_adapter
 from zarathustra.files.state_dicts import encode_state
@@ -56,6 +56,7 @@ pytest_plugins = ["tests.kit.chain.anvil_fixture"]
 
 MODEL = build_random_parameters(load_artefacts().architecture, seed=7)
 OTHER_MODEL = build_random_parameters(load_artefacts().architecture, seed=8)
+RIVAL_MODEL = build_random_parameters(load_artefacts().architecture, seed=9)
 ACCEPT_PLAIN = "Accept unsealed-model"
 PROJECT = ProjectId(1)
 LINEAR = replace(TERMS, reward_rule=RewardRule.LINEAR, reward_rate=Wei(ETHER // IMPROVED.gain_lower_bound))
@@ -71,7 +72,7 @@ class Scene:
 
     async def enter_rival(self, *, is_revealed: bool = True) -> None:
         rival = open_account(self.market, ACCOUNTS[OWNER])
-        ticket = await create_ticket(rival, PROJECT, Cid("bafkrival"))
+        ticket = await create_ticket(rival, PROJECT, await self.market.artefacts.add(RIVAL_MODEL))
         index = await commit(rival, ticket)
         if is_revealed:
             await reveal(rival, ticket, index)

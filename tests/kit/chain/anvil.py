@@ -13,14 +13,14 @@ from zarathustra.chain.nodes.rpc import Rpc
 from zarathustra.runtime.stopping import pause
 
 POLL_S = 0.01
-MINED_AT_ONCE = 1_000
+MINED_AT_ONCE = 200
 KEPT_STATES = 500  # for every anvil that is reorganized; as many as it has in memory by default
 ROLLED_BACK_AT_ONCE = 10
 REORGANISABLE_BLOCKS = 8  # on the fixture's chain; twice its slots per epoch
 
 
 async def mine(rpc: Rpc, blocks: int = 1) -> None:
-    """Mine empty blocks, at most 1,000 per request so that no request times out."""
+    """Mine empty blocks, a few at a time, so that no request times out on a busy machine."""
     for start in range(0, blocks, MINED_AT_ONCE):
         await rpc.call("anvil_mine", hex(min(MINED_AT_ONCE, blocks - start)))
 

@@ -37,9 +37,18 @@ EXCEPTIONS: dict[str, str] = {
     "tests/unit/sdk/api/test_module_competition.py::test_module_in_create_competition_names_the_right_function": (
         "`create_competition(module=…)` is still a TypeError, now in Python's own words"
     ),
+    f"{UNIT_PORTAL}/test_standings.py::test_only_a_higher_checked_score_replaces_a_claimed_bound": (
+        "its stand-in for a ranking's row lacks the new field `gain`"
+    ),
+    f"{PORTAL}/test_goal.py::test_pages_api_and_spreadsheet_use_the_owners_unit": (
+        "a project's card leads with its prize, and not with the next halving"
+    ),
+    f"{PORTAL}/test_leaderboards.py::test_public_leaderboard_is_ranked_again_and_shows_only_signed_names": (
+        "the page has two more columns, for the gain and the estimated prize"
+    ),
 }
-# Today's versions replace these helpers of the released tests.
-CURRENT_HELPERS = ("tests/kit/preloaded.py", "tests/kit/short_checks.py")  # they import internal names
+# Today's versions replace these helpers of the released tests, which use internal names.
+CURRENT_HELPERS = ("tests/kit/preloaded.py", "tests/kit/short_checks.py", "tests/kit/portal/databases.py")
 # Internal names that have moved. The released tests get the new ones, so that their assertions still run.
 MOVED = {
     "zarathustra.sdk.competitions.creating": "zarathustra.authoring.competitions",

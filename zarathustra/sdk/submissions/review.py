@@ -73,4 +73,6 @@ class Review:
             f"owner's Python evaluator could leak about {count_leaked_bytes(max_attempts):,} bytes through the public "
             "scores of each submission, without paying."
         )
+        if scored:
+            why += f" This would be submission {submissions} of the same model."
         return [Finding(Rule.MODEL_FITS_IN_SCORES, why, "Read `evaluator.py` first.")]

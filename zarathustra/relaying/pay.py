@@ -71,7 +71,7 @@ def describe_rounding(measure: Measure, baseline: Baseline) -> str:
     """Say how public scores are rounded, and why."""
     return (
         f"Public scores near the baseline's are rounded to steps of {measure.format_gain(baseline.step)}, and worse "
-        "ones more coarsely, so that uploads cannot reveal the labels."
+        "ones more coarsely, so that uploads cannot leak the labels."
     )
 
 

@@ -20,7 +20,7 @@ def recompute_credits(project: Project, facts: Sequence[Any], *, is_capped: bool
     assert published == (rewards.keys() if is_sealed else set())
     owed[project.owner] = terms.pool + terms.budget - terms.fee
     for verdict in verdicts:
-        reward = min(terms.reward_rate * verdict.gain_lower_bound, terms.max_reward)
+        reward = min(terms.reward_rate * verdict.gain_lower_bound, terms.max_reward, terms.pool - paid)
         if is_capped and paid:
             progress = verdict.challenger_score - baseline.challenger_score
             reward = min(reward, terms.reward_rate * progress + terms.max_reward // 10 - paid)

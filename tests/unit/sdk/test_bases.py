@@ -172,7 +172,8 @@ def test_two_commits_with_the_same_files_share_one_folder(source: Path, folder: 
     assert folder.list_ready_names() == [NAME, second.name]
 
 
-def test_local_base_is_never_looked_up_on_the_hub(source: Path, folder: BaseFolder, downloads) -> None:
+def test_local_base_is_never_looked_up_on_the_hub(source: Path, folder: BaseFolder, downloads, monkeypatch) -> None:
+    monkeypatch.setenv("XDG_CACHE_HOME", str(source.with_name("cache")))  # the user's own may record this base's folder
     base, _ = pin_base(source)
     for attempt in (lambda: add_base(base.name, folder), lambda: prepare_base(base, folder=folder)):
         with pytest.raises(Invalid, match="--from FOLDER"):

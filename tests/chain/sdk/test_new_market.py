@@ -24,6 +24,7 @@ from tests.kit.chain.market import (
     make_sender,
     open_market,
 )
+from tests.kit.chain.releases import on_released_contracts
 from tests.kit.paths import ROOT
 from zarathustra.chain.contract_releases import EIGHTH, FIRST, MARKET_CONTRACTS, NEWEST, RELEASES, SEVENTH, SIXTH
 from zarathustra.chain.deployments.deploy_parameters import TimelockParameters
@@ -130,7 +131,7 @@ async def test_market_waits_for_a_quorum_of_keys_and_then_pays_a_sealed_model(an
     assert await market.reader.fetch_credit(market.contributor.address, bytes(20)) > make_params().max_reward
 
 
-@pytest.mark.parametrize("market", [EIGHTH], ids=["0.12.0"], indirect=True)
+@on_released_contracts
 async def test_upgraded_network_pays_a_remainder_only_in_its_new_market(anvil: Anvil, market: TestMarket) -> None:
     one_reward = make_params().max_reward
     rate = one_reward // IMPROVED.gain_lower_bound // 2

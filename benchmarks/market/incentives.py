@@ -39,6 +39,7 @@ class Attack(NamedTuple):
     improvement: float
     skill: float
     sold: float = 0
+    has_failing_baseline: bool = False
 
 
 ATTACKS: Final = (
@@ -55,6 +56,10 @@ CUMULATIVE_ATTACKS: Final = (
     Attack("own crashes", 0.1, 0),
     Attack("own crashes", 0.5, 0.01, sold=0.5),
     *(Attack(name, 0.5, 0.05, sold=0.5) for name in ("own crashes", "heavy-tailed", "smooth", "proportional")),
+    *(Attack(name, 0.5, 0.1, sold=0.5) for name in ("own crashes", "heavy-tailed")),
+    Attack("smooth", 0.5, 0.03, sold=0.5),
+    Attack("heavy-tailed", 0.5, 0.1, sold=0.5, has_failing_baseline=True),
+    Attack("smooth", 0.5, SKILL, has_failing_baseline=True),
 )
 
 
@@ -77,14 +82,16 @@ def iter_cumulative_rows() -> Iterator[Row]:
     """The best profit under the cumulative reward, that strategy's profit without it, and all that the owner pays."""
     rng = np.random.default_rng(0)
     known = [HONEST_SALE]
-    yield "losses", "goal", "noise", "sold by others", "real progress", "profit", "without", "all rewards"
+    yield "losses", "goal", "baseline", "sold by others", "real progress", "profit", "without", "all rewards"
     for attack in CUMULATIVE_ATTACKS:
         project = create_project(FAMILIES[attack.losses], ROUNDS, attack.improvement, rng)
+        project = replace(project, has_failing_baseline=attack.has_failing_baseline)
         runs = [partial(run_contributor, market, attack) for market in (project, project.to_earlier_market())]
         known.append(search(runs[0], rng, candidates=CANDIDATES, known=known))
         paid = np.mean([runs[0](known[-1], rng)[1].paid for _ in range(RUNS)]) / REWARD
         cells = *(format_profit(run, known[-1]) for run in runs), f"{paid:.3f}"
-        yield attack.losses, f"{attack.improvement:.1%}", f"{project.noise:.1%}", attack.sold, attack.skill, *cells
+        baseline = "fails" if attack.has_failing_baseline else "runs"
+        yield attack.losses, f"{attack.improvement:.1%}", baseline, attack.sold, attack.skill, *cells
 
 
 def iter_honest_rows() -> Iterator[Row]:

@@ -32,6 +32,7 @@ class Project:
     prices: Prices
     rule: RewardRule = RewardRule.CAPPED
     is_cumulative: bool = True  # false on the markets before 0.13.0
+    has_failing_baseline: bool = False  # in every test after its opening one
 
     @cached_property
     def schedule(self) -> RewardSchedule:

@@ -94,9 +94,9 @@ class Simulation:
         if not progress.is_win(gain):
             return gain
         pair = test[[2, 1]]  # the baseline and the challenger
-        over_baseline = estimate_proven_gain(pair, BASELINE_BATCHES)
-        noise = compute_score(pair[1]) - compute_score(pair[0]) - estimate_proven_gain(pair)
-        return compute_cumulative_gain(progress, over_champion=gain, over_baseline=over_baseline, noise=noise)
+        over_baseline = None if self.project.has_failing_baseline else estimate_proven_gain(pair, BASELINE_BATCHES)
+        median = estimate_median_gain(test[:2])
+        return compute_cumulative_gain(progress, over_champion=gain, over_baseline=over_baseline, median=median)
 
     def _crown(self, challenger: Model, reward: int) -> None:
         self.champion = challenger
@@ -124,6 +124,11 @@ class Simulation:
 
 def compute_score(losses: Array) -> int:
     return round(-MICRO * asinh(losses.sum() / ROUNDS))
+
+
+def estimate_median_gain(test: Array) -> int:
+    """Return the challenger's median gain, as the slower `compute_median_gain` does."""
+    return round(MICRO * float(np.sort(GAIN_SIGNS @ np.arcsinh(test))[HALF - 1]))
 
 
 def estimate_proven_gain(test: Array, deciding: int = HALF) -> int:

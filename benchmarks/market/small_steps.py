@@ -3,11 +3,13 @@
 Such a repair has a huge measured gain, and its seller can retry with a price until an easy seed loosens the cap. The
 cumulative reward must not pay for that.
 
-`python -m benchmarks.market.small_steps` prints a quick sample of both as JSON.
+`python -m benchmarks.market.small_steps` prints a quick sample of both as JSON, and the profit of a seller who follows
+an underpaid one.
 """
 
 import json
 from collections.abc import Iterator
+from dataclasses import replace
 from itertools import product
 from typing import Final, NamedTuple
 
@@ -17,6 +19,7 @@ from benchmarks.market import losses
 from benchmarks.market.incentives import FAMILIES, RUNS, Row, improve
 from benchmarks.market.project import REWARD, Project, create_project
 from benchmarks.market.simulation import ROUNDS, Model, Simulation
+from benchmarks.market.strategies import HONEST_TRIES
 from zarathustra.core.statistics.worst_half import MICRO
 
 HONEST_CASES: Final = (  # the losses, and the goal's improvement over the baseline
@@ -54,22 +57,25 @@ def main() -> None:
     shares = {}
     for name, family, improvement in HONEST_CASES:
         project = create_project(family, ROUNDS, improvement, np.random.default_rng(0))
-        shares[f"{name}, {improvement}"] = measure_honest_pay(Simulation, project, 20, runs=20)
+        runs = RUNS if family is losses.sample_episodes else 10  # crashes make the pay vary most between projects
+        shares[f"{name}, {improvement}"] = measure_honest_pay(Simulation, project, 20, runs=runs)
     skill, project = 0.05, create_project(losses.sample_proportional, ROUNDS, 0.02, np.random.default_rng(0))
     profit = measure_profit(project, skill, Repairs(price=0.09, cycles=3), range(20))
-    print(json.dumps({"twenty steps": shares, "repairs": profit / skill}))
+    later = measure_later_sale(create_project(losses.sample_episodes, ROUNDS, 0.5, np.random.default_rng(0)), skill)
+    print(json.dumps({"twenty steps": shares, "repairs": profit / skill, "later seller": later / skill}))
 
 
 def iter_honest_rows() -> Iterator[Row]:
     """Honest pay in % of the price of the champion's true progress. In brackets, without the cumulative reward."""
     step_counts = (1, 3, 20)
-    yield "losses", "goal", "noise", *(f"{steps} steps" for steps in step_counts)
+    yield "losses", "goal", "noise", *(f"{steps} steps" for steps in step_counts), "baseline fails"
     for name, family, improvement in HONEST_CASES:
         project = create_project(family, ROUNDS, improvement, np.random.default_rng(0))
         rules = Simulation, EarlierMarket
         shares = ([measure_honest_pay(rule, project, steps) for rule in rules] for steps in step_counts)
         cells = (f"{100 * cumulative:.0f} ({100 * earlier:.0f})" for cumulative, earlier in shares)
-        yield name, f"{improvement:.1%}", f"{project.noise:.1%}", *cells
+        failing = measure_honest_pay(Simulation, replace(project, has_failing_baseline=True), step_counts[-1])
+        yield name, f"{improvement:.1%}", f"{project.noise:.1%}", *cells, f"{100 * failing:.0f}"
 
 
 def iter_attack_rows() -> Iterator[Row]:
@@ -86,6 +92,16 @@ def measure_honest_pay(rule: type[Simulation], project: Project, steps: int, run
     simulations = [rule(project, np.random.default_rng(seed), Model()) for seed in range(runs)]
     pay = sum(improve(simulation, 0.9, steps) for simulation in simulations)
     return pay / sum(simulation.champion.progress for simulation in simulations)
+
+
+def measure_later_sale(project: Project, skill: float, runs: int = 20) -> float:
+    """Return the mean profit of a seller who retries a small step, after another has sold half of the way."""
+    simulations = [Simulation(project, np.random.default_rng(seed), Model()) for seed in range(runs)]
+    for simulation in simulations:
+        simulation.submit(Model(0.5), tries=HONEST_TRIES)
+        simulation.forget_income()
+        simulation.submit(Model(0.5 + skill), tries=HONEST_TRIES)
+    return sum(simulation.profit for simulation in simulations) / runs
 
 
 def find_best_profit(project: Project, skill: float) -> float:

@@ -494,6 +494,7 @@ def build_report() -> Schema:
                 "type": "string",
                 "description": "the champion's, challenger's and baseline's rounds: big-endian int32 in base64",
             },
+            "baselineFailed": {"type": "boolean", "description": "whether it lacks the baseline, only in `report/4`"},
             "paidGain": {"type": "integer", "description": "the gain that earlier rewards bought, only in `report/4`"},
             "minGain": {"type": "integer", "description": "the gain that a win needs, only in `report/4`"},
             "engine": {"type": "string", "description": "the engine that computed the scores"},

@@ -11,10 +11,10 @@ from functools import partial
 from typing import Final
 
 from zarathustra.core.promotion import GAIN_TOLERANCE_FACTOR, Scores
-from zarathustra.core.statistics.worst_half import compute_proven_gain, get_batching, pool_scores
+from zarathustra.core.statistics.worst_half import compute_median_gain, compute_proven_gain, get_batching
 from zarathustra.core.types import Micro
 
-REFUND_PERCENT: Final = 125  # of a test's noise; with 100, a win could not make up for an earlier, unlucky one
+MAX_GAIN_PERCENT: Final = 130  # of a winner's median gain; with 100, a win could not make up for an unlucky one
 
 
 @dataclass(frozen=True)
@@ -39,42 +39,50 @@ class PaidProgress:
 
 @dataclass(frozen=True)
 class BaselineRun:
-    """The baseline's round scores on a task's seed, and the task's terms."""
+    """The baseline's round scores on a task's seed, and the task's terms. `rounds` is empty if the baseline failed."""
 
     rounds: tuple[Micro, ...]
     progress: PaidProgress
     tolerance: int = 0
 
 
-def compute_cumulative_scores(scores: Scores, challenger: Sequence[Micro], baseline: BaselineRun) -> Scores:
-    """Replace the bound over the champion in `scores` by the one to certify. `challenger` has its round scores.
+def compute_cumulative_scores(
+    scores: Scores, champion: Sequence[Micro], challenger: Sequence[Micro], baseline: BaselineRun
+) -> Scores:
+    """Replace the bound over the champion in `scores` by the one to certify, given all three models' round scores.
 
     The certified bound jumps at the minimum gain, so near it `other_bound` is the result on the other side.
     """
     progress, bound = baseline.progress, scores.gain_lower_bound
-    over_baseline = compute_gain_over_baseline(baseline.rounds, challenger)
-    noise = pool_scores(challenger) - pool_scores(baseline.rounds) - compute_proven_gain(baseline.rounds, challenger)
-    certify = partial(compute_cumulative_gain, progress, over_baseline=over_baseline, noise=noise)
+    over_baseline = compute_gain_over_baseline(baseline.rounds, challenger) if baseline.rounds else None
+    median = compute_median_gain(champion, challenger)
+    certify = partial(compute_cumulative_gain, progress, over_baseline=over_baseline, median=median)
     across = progress.min_gain - 1 if progress.is_win(bound) else progress.min_gain
     is_borderline = abs(across - bound) <= GAIN_TOLERANCE_FACTOR * baseline.tolerance
     other = certify(over_champion=across if is_borderline else bound)
     return replace(scores, gain_lower_bound=certify(over_champion=bound), other_bound=other)
 
 
-def compute_cumulative_gain(progress: PaidProgress, *, over_champion: int, over_baseline: int, noise: int) -> Micro:
+def compute_cumulative_gain(
+    progress: PaidProgress, *, over_champion: int, over_baseline: int | None, median: int
+) -> Micro:
     """Return the `gainLowerBound` to certify, given the challenger's proven gains over both models on one seed.
 
     A miss keeps its bound over the champion, which the contract mirrors to recognize a worse model.
 
-    `noise` is what the worst half takes from the measured gain over the baseline, which no failure in the champion can
-    inflate. A win gets back little more than that. Otherwise a tiny step would collect all progress that the maximum
-    reward or an empty pool had left unpaid.
+    `median` is the challenger's median gain over the champion, and a win counts for little more than that. Otherwise a
+    tiny step would collect all that an unlucky test, the maximum reward or an empty pool had left unpaid.
+
+    `over_baseline` is None if the baseline failed, which is not the contributor's fault. The median then counts,
+    because the proven gain alone could fall below the model's price, and cost a fee.
     """
     if not progress.is_win(over_champion):
         return Micro(over_champion)
+    if over_baseline is None:
+        return Micro(max(over_champion, median))
     unpaid = over_baseline - progress.paid_gain
-    with_noise_refunded = over_champion + noise * REFUND_PERCENT // 100
-    return Micro(max(over_champion, min(unpaid, with_noise_refunded)))
+    limit = median * MAX_GAIN_PERCENT // 100
+    return Micro(max(over_champion, min(unpaid, limit)))
 
 
 def compute_gain_over_baseline(baseline: Sequence[Micro], challenger: Sequence[Micro]) -> Micro:

@@ -25,8 +25,8 @@ async def score_baseline(
 ) -> BaselineRun | None:
     """Return the baseline's run on the seed of `result`, or None if the gain over the champion stands.
 
-    It stands unless the model may be a later win of a project with a goal. It also stands if the baseline fails on this
-    seed, or exceeds the machine's limits. `evaluate` scores a file against itself.
+    It stands unless the model may be a later win of a project with a goal. The run has no rounds if the baseline fails
+    on this seed, or exceeds the machine's limits. `evaluate` scores a file against itself.
     """
     if not (rewards and rewards.rewards_paid and result.gain and result.gain.is_worst_half):
         return None
@@ -40,8 +40,8 @@ async def score_baseline(
     except Retry as error:
         if error.reason not in MACHINE_REASONS:
             raise
-        return None  # otherwise the task would end as UNFINISHED, which costs the winner a fee
-    return BaselineRun(baseline.champion_rounds, progress, tolerance) if baseline.code is Code.VALID else None
+        return BaselineRun((), progress, tolerance)  # or the task would end as UNFINISHED, which costs the winner a fee
+    return BaselineRun(baseline.champion_rounds if baseline.code is Code.VALID else (), progress, tolerance)
 
 
 def build_baseline_request(request: EvaluateRequest, baseline: bytes) -> EvaluateRequest:

@@ -47,8 +47,8 @@ SEALED_KEYS = (
 )  # fmt: skip
 ROUND_KEYS = ("championRounds", "challengerRounds")
 REPORT_KEYS = (*SEALED_KEYS, *ROUND_KEYS)
-PACKED_ROUNDS = "packedRounds"  # the champion's, then the challenger's, then the baseline's
-CUMULATIVE_KEYS = (*SEALED_KEYS, PACKED_ROUNDS, "paidGain", "minGain")
+PACKED_ROUNDS = "packedRounds"  # the champion's, then the challenger's, then the baseline's unless it failed
+CUMULATIVE_KEYS = (*SEALED_KEYS, PACKED_ROUNDS, "baselineFailed", "paidGain", "minGain")
 REQUIRED_KEYS = {
     FORMAT: REPORT_KEYS,
     WORST_HALF_FORMAT: REPORT_KEYS,
@@ -128,7 +128,7 @@ def compute_scores(result: EvaluateResult, baseline: BaselineRun | None = None) 
         other_bound=result.gain.other_bound,
         confidence_bound=jackknife_lower_bound(*rounds) if result.gain.is_plain else None,
     )
-    return compute_cumulative_scores(scores, result.challenger_rounds, baseline) if baseline else scores
+    return compute_cumulative_scores(scores, *rounds, baseline) if baseline else scores
 
 
 def get_bound_label(gain: Gain | None) -> str:
@@ -270,6 +270,7 @@ def _build_cumulative_fields(result: EvaluateResult, baseline: BaselineRun) -> d
     return {
         "format": CUMULATIVE_FORMAT,
         PACKED_ROUNDS: _pack_rounds((*result.champion_rounds, *result.challenger_rounds, *baseline.rounds)),
+        "baselineFailed": not baseline.rounds,
         "paidGain": baseline.progress.paid_gain,
         "minGain": baseline.progress.min_gain,
     }
@@ -283,9 +284,8 @@ def _check_worst_half(document: dict[str, object], evaluation: Evaluation) -> No
         _require(pool_scores(rounds) == score, "report's rounds have a different mean")
     scores = replace(Scores.of(evaluation), gain_lower_bound=compute_certified_bound(champion, challenger))
     if baseline:
-        scores = compute_cumulative_scores(
-            scores, challenger, BaselineRun(tuple(baseline[0]), _read_progress(document))
-        )
+        run = BaselineRun(tuple(baseline[0]), _read_progress(document))
+        scores = compute_cumulative_scores(scores, champion, challenger, run)
     _require(scores.gain_lower_bound == evaluation.gain_lower_bound, "report's bound does not follow from its rounds")
 
 
@@ -299,15 +299,23 @@ def _read_progress(document: dict[str, object]) -> PaidProgress:
 def _read_rounds(document: dict[str, object]) -> list[list[Micro]]:
     """Return the round scores in a project with a goal: the champion's, the challenger's, and any of the baseline."""
     if document["format"] == CUMULATIVE_FORMAT:
-        packed = _unpack_rounds(document[PACKED_ROUNDS])
-        count, surplus = divmod(len(packed), 3)
-        _require(not surplus, "report's rounds are not paired")
-        models = [_parse_rounds(packed[model * count : (model + 1) * count]) for model in range(3)]
+        models = _read_packed_rounds(document)
     else:
         models = [_parse_rounds(document[key]) for key in ROUND_KEYS]
     is_in_range = all(abs(score) <= MAX_SCORE_MICRO for rounds in models for score in rounds)
     _require(is_in_range, "report's rounds are out of range")
     return models
+
+
+def _read_packed_rounds(document: dict[str, object]) -> list[list[Micro]]:
+    """Return the round scores of all three models. A baseline that failed has none."""
+    has_failed, packed = document["baselineFailed"], _unpack_rounds(document[PACKED_ROUNDS])
+    _require(type(has_failed) is bool, "report's baselineFailed is not a boolean")
+    scored_models = 2 if has_failed else 3
+    count, surplus = divmod(len(packed), scored_models)
+    _require(not surplus, "report's rounds are not paired")
+    models = [_parse_rounds(packed[model * count : (model + 1) * count]) for model in range(scored_models)]
+    return [*models, []] if has_failed else models
 
 
 def _pack_rounds(rounds: Sequence[Micro]) -> str:

@@ -16,7 +16,7 @@ from zarathustra.formats.report import check_report, conclude, find_standard_err
 
 CHAMPION, CHALLENGER = [Micro(-900_000)] * 32, [Micro(-890_000)] * 32
 BASELINE = BaselineRun(
-    (Micro(-1_000_000),) * 20 + (Micro(-1_200_000),) * 12, PaidProgress(paid_gain=60_000, min_gain=1_000)
+    (Micro(-1_000_000),) * 20 + (Micro(-1_200_000),) * 12, PaidProgress(paid_gain=98_000, min_gain=1_000)
 )
 REPORT = conclude_rounds(CHAMPION, CHALLENGER, baseline=BASELINE).report
 
@@ -32,21 +32,24 @@ def test_report_has_stable_bytes() -> None:
         "engine": "float32",
         "championScore": -900_000,
         "challengerScore": -890_000,
-        "gainLowerBound": 50_000,
-        "paidGain": 60_000,
+        "gainLowerBound": 12_000,
+        "baselineFailed": False,
+        "paidGain": 98_000,
         "minGain": 1_000,
         "packedRounds": packed,
     }
-    assert read_evaluation(REPORT).gain_lower_bound == 50_000
+    assert read_evaluation(REPORT).gain_lower_bound == 12_000
 
 
 @pytest.mark.parametrize(
     "changes",
     [
-        {"paidGain": 59_999},
-        {"paidGain": "60000"},
+        {"paidGain": 97_999},
+        {"paidGain": "98000"},
         {"minGain": 10_001},
         {"minGain": 0},
+        {"baselineFailed": True},
+        {"baselineFailed": 0},
         {"packedRounds": None},
         {"packedRounds": ""},
         {"packedRounds": "AAA="},
@@ -63,12 +66,19 @@ def test_report_whose_bound_does_not_follow_is_rejected(changes: dict[str, objec
         check_report(forged, read_evaluation(REPORT))
 
 
+def test_report_without_the_failed_baseline_shows_the_median_gain() -> None:
+    challenger = [Micro(-898_000)] * 12 + CHALLENGER[12:]
+    report = conclude_rounds(CHAMPION, challenger, baseline=replace(BASELINE, rounds=())).report
+    check_report(report, read_evaluation(report))
+    assert (json.loads(report)["baselineFailed"], read_evaluation(report).gain_lower_bound) == (True, 10_000)
+
+
 def test_sealed_report_shows_nothing_more_than_without_the_baseline() -> None:
     plain, cumulative = (
         json.loads(conclude_rounds(CHAMPION, CHALLENGER, is_sealed=True, baseline=baseline).report)
         for baseline in (None, BASELINE)
     )
-    assert cumulative == plain | {"gainLowerBound": 50_000}
+    assert cumulative == plain | {"gainLowerBound": 12_000}
 
 
 def test_largest_report_fits() -> None:

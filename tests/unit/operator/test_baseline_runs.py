@@ -1,5 +1,6 @@
 """Tests when an operator scores the baseline for the cumulative reward, and that it never blames a model for it."""
 
+import json
 from dataclasses import replace
 
 import pytest
@@ -35,14 +36,9 @@ class Scene:
         self.baseline_error: Reason | None = None
 
     async def _evaluate(self, request: EvaluateRequest) -> EvaluateResult:
-        """Evaluate, with a baseline that is far worse in twelve rounds, so that the test is noisy."""
-        result = await self.evaluator.evaluate(request)
-        if request.champion != BASELINE:
-            return result
-        if self.baseline_error:
+        if request.champion == BASELINE and self.baseline_error:
             raise Retry(self.baseline_error, "the baseline was not scored")
-        rounds = result.champion_rounds
-        return replace(result, champion_rounds=(*rounds[:20], *(Micro(0),) * 12))
+        return await self.evaluator.evaluate(request)
 
     async def open(self, artefacts: Artefacts, *, baseline: bytes = BASELINE, paid_gain: int = 60_000) -> Task:
         task = await open_task(FakeChain(seal_operators(make_keys(0))), self.files, artefacts)
@@ -59,9 +55,9 @@ def scene() -> Scene:
     return Scene()
 
 
-async def test_win_is_paid_for_all_unpaid_progress_on_the_same_seed(scene: Scene) -> None:
-    found = await scene.assess(await scene.open(WIN))
-    assert found.scores.gain_lower_bound == pytest.approx(50_000, abs=1)
+async def test_win_is_paid_for_unpaid_progress_on_the_same_seed(scene: Scene) -> None:
+    found = await scene.assess(await scene.open(WIN, paid_gain=98_000))
+    assert found.scores.gain_lower_bound == pytest.approx(12_000, abs=1)
     assert read_evaluation(found.report).gain_lower_bound == found.scores.gain_lower_bound
     first, second = scene.evaluator.requests
     assert second == replace(first, champion=BASELINE, challenger=BASELINE, k=0)
@@ -88,6 +84,7 @@ async def test_earlier_market_pays_the_gain_over_the_champion(scene: Scene) -> N
 async def test_win_stands_if_the_baseline_fails(scene: Scene, baseline: bytes) -> None:
     found = await scene.assess(await scene.open(WIN, baseline=baseline))
     assert (found.scores.code, found.reason) == (Code.VALID, None)
+    assert json.loads(found.report)["baselineFailed"]
     assert found.scores.gain_lower_bound == pytest.approx(10_000, abs=1)
 
 
@@ -95,6 +92,7 @@ async def test_win_stands_if_the_baseline_fails(scene: Scene, baseline: bytes) -
 async def test_win_stands_if_the_baseline_exceeds_the_machines_limits(scene: Scene, reason: Reason) -> None:
     scene.baseline_error = reason
     found = await scene.assess(await scene.open(WIN))
+    assert json.loads(found.report)["baselineFailed"]
     assert found.scores.gain_lower_bound == pytest.approx(10_000, abs=1)
 
 

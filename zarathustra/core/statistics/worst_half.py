@@ -10,6 +10,7 @@ Integers and Decimal define the arithmetic, so every machine gets the same resul
 """
 
 import math
+import statistics
 from collections.abc import Iterator, Sequence
 from decimal import Decimal, localcontext
 from functools import lru_cache
@@ -94,6 +95,17 @@ def compute_proven_gain(champion: Sequence[Micro], challenger: Sequence[Micro], 
     rounds = deciding * size
     corners = _iter_corners(batches, deciding)
     return Micro(min(_to_score(half.challenger, rounds) - _to_score(half.champion, rounds) for half in corners))
+
+
+def compute_median_gain(champion: Sequence[Micro], challenger: Sequence[Micro]) -> Micro:
+    """Return the largest gain that the challenger reaches in more than half of the batches.
+
+    This proves nothing, but it estimates the gain without the worst half's deduction for noise. Unlike the mean, it
+    ignores rare failures of either model.
+    """
+    size = get_batching(len(champion)).size
+    batches = zip(_sum_batches(champion, size), _sum_batches(challenger, size), strict=True)
+    return Micro(statistics.median_low(_to_score(new, size) - _to_score(old, size) for old, new in batches))
 
 
 def _iter_corners(batches: Sequence[_Losses], deciding: int) -> Iterator[_Losses]:

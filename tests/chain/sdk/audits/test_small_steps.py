@@ -12,7 +12,7 @@ from tests.kit.scoring.fake_models import ArtefactStore
 from tests.kit.scoring.goal_projects import ARCHITECTURE, BASE, goal_evaluator, goal_weights
 from zarathustra.core.cumulative_gain import compute_gain_over_baseline
 from zarathustra.core.project import RewardRule
-from zarathustra.core.statistics.worst_half import compute_proven_gain, pool_scores
+from zarathustra.core.statistics.worst_half import compute_median_gain, compute_proven_gain
 from zarathustra.formats.sealed_model import derive_operator_key
 from zarathustra.operator.assessment import Assessor
 from zarathustra.operator.sealed_models import SealedModels
@@ -91,9 +91,9 @@ async def test_small_steps_are_paid_as_the_rule_predicts(market, tmp_path, monke
             if paid:
                 baseline = operator.results[seed, BASELINE, BASELINE].champion_rounds
                 rounds = result.challenger_rounds
-                noise = pool_scores(rounds) - pool_scores(baseline) - compute_proven_gain(baseline, rounds)
+                median = compute_median_gain(result.champion_rounds, rounds)
                 unpaid = RATE * compute_gain_over_baseline(baseline, rounds) - paid
-                expected = max(expected, min(unpaid, expected + RATE * noise * 5 // 4))
+                expected = max(expected, min(unpaid, RATE * median * 13 // 10))
             evidence = await collect_evidence(client.reader, 1, win.index, evaluate=operator.evaluate)
             assert evidence.cap.reward == pytest.approx(expected, abs=RATE)
             champion, paid = model, paid + evidence.cap.reward

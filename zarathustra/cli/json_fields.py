@@ -11,7 +11,7 @@ if TYPE_CHECKING:
 
 AMOUNTS: Final = frozenset(
     {"amount", "balance", "credit", "sent", "withdrawn", "bond", "fee", "gas_cost"}
-    | {"reward", "best_reward", "max_reward", "reward_rate", "rewards_paid", "guaranteed"}
+    | {"reward", "worth", "best_reward", "max_reward", "reward_rate", "rewards_paid", "guaranteed"}
     | {"pool", "pool_free", "budget", "budget_free"}
 )
 

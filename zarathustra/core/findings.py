@@ -1064,13 +1064,13 @@ class Rule(StrEnum):
         "price-needed",
         Level.ERROR,
         Reason.BAD_ARGUMENT,
-        "No dry run gives a safe default price under a Python evaluator, so you must pass `min_reward`.",
+        "No dry run gives a safe default price, or the pool cannot pay it, so you must pass `min_reward`.",
     )
     UNREACHABLE_PRICE = (
         "unreachable-price",
         Level.OBJECTION,
         Reason.BAD_ARGUMENT,
-        "Your `min_reward` is above the project's maximum reward.",
+        "Your `min_reward` is above the project's maximum reward, or above what its pool has left.",
     )
     IGNORED_PRICE = (
         "ignored-price",

@@ -5,7 +5,7 @@ each of many small wins, and then sell their repair. The rule CAPPED stops that:
 rewards total at most the price of the winner's progress since the baseline, plus an allowance for the test's noise.
 """
 
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Final, Protocol
 
 from zarathustra.core.project import RewardRule
@@ -91,6 +91,11 @@ def compute_payout(terms: RewardTerms, ledger: Ledger, scores: Scored, *, price:
         reward = Wei(min(reward, ledger.remainder))  # also without a cap, if all wins were undone during the task
     is_too_cheap = reward < price and terms.reward_rule is not RewardRule.FIXED
     return Wei(0) if is_too_cheap else reward
+
+
+def compute_worth(terms: RewardTerms, ledger: Ledger, scores: Scored) -> Wei:
+    """Return the reward for a verdict if the pool held enough. A default price follows from this."""
+    return compute_payout(terms, replace(ledger, remainder=None), scores)
 
 
 def compute_reward(terms: RewardTerms, gain: int, *, guaranteed: int = 0, unpaid: int | None = None) -> Wei:

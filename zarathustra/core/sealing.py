@@ -173,13 +173,16 @@ def count_leaked_bytes(max_attempts: int) -> int:
     return LEAKED_BYTES_PER_ATTEMPT * max_attempts * FREE_TASKS
 
 
-def compute_exposed_size(max_attempts: int, submissions: int = 1) -> int:
-    """Return the size of a model's tensors up to which the leak of its `submissions` is a reason to hold it back.
+def compute_exposed_size(max_attempts: int, earlier_attempts: int = 0) -> int:
+    """Return the size of a model's tensors up to which the leak of a submission is a reason to hold it back.
+
+    `earlier_attempts` counts the operators' attempts at scoring earlier submissions of the model. Their leaks add up,
+    because an evaluator can let the seed choose which part to leak.
 
     With default terms, the scores must be able to carry every weight, rounded to a byte. An owner who raises
     `max_attempts` may mean to use the leak, so a part of the model is then enough.
     """
-    leaked = submissions * count_leaked_bytes(max_attempts)
+    leaked = count_leaked_bytes(max_attempts) + LEAKED_BYTES_PER_ATTEMPT * earlier_attempts
     if max_attempts <= DEFAULT_ATTEMPTS:
         return BYTES_PER_WEIGHT * leaked
     return 100 * leaked // MATERIAL_LEAK_PERCENT

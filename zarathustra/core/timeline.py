@@ -21,6 +21,7 @@ from zarathustra.core.events import (
     ProjectCreated,
     SubmissionCommitted,
     SubmissionReopened,
+    SubmissionReturned,
     SubmissionRevealed,
     SubmissionSettled,
     TaskExpired,
@@ -126,12 +127,19 @@ def build_timeline(seen: Sequence[Seen], situation: Situation = Situation()) -> 
                 steps += _build_task_steps(one.fact, one, seen, situation)
                 waiting = None
     settled = [
-        Step(Stage.SETTLED, f"settled: {fact.outcome.name}", one.time_ms, transaction_hash=one.transaction_hash)
+        Step(Stage.SETTLED, _describe_ending(fact, seen), one.time_ms, transaction_hash=one.transaction_hash)
         for fact, one in _filter_by_type(seen, SubmissionSettled)
     ]
     if waiting and not settled:
         steps.append(Step(Stage.QUEUED, f"queued ({situation.ahead} ahead)", waiting.time_ms))
     return (*steps, *settled)
+
+
+def _describe_ending(settled: SubmissionSettled, seen: Sequence[Seen]) -> str:
+    """Return the last step's text. The outcome CANCELLED would not tell that another win is the reason."""
+    for returned, _ in _filter_by_type(seen, SubmissionReturned):
+        return f"returned unscored: overtaken by submission {returned.champion_index}"
+    return f"settled: {settled.outcome.name}"
 
 
 def _build_task_steps(opened: TaskOpened, at: Seen, seen: Sequence[Seen], situation: Situation) -> list[Step]:

@@ -214,9 +214,9 @@ Your model is not encrypted, so anybody can read it, even if it earns nothing. `
 agrees to that with `--accept unsealed-model`."""
 
 PRICE_NOTE: Final = """\
-`submit` asks for at least half of the dry run's reward, or for `--min-reward`. A win that would earn less is
-NOT_IMPROVED, which costs the fee and keeps your model secret. If the dry run earns very little, `submit` may stop
-until you pass `--min-reward`."""
+`submit` asks for at least half of your model's worth in a dry run, or for `--min-reward`. A win that would earn less is
+NOT_IMPROVED, which costs the fee and keeps your model secret. If the dry run earns very little, or the pool is nearly
+empty, `submit` may stop until you pass `--min-reward`."""
 
 COMPETITION_RULES: Final = """\
 This is a competition with at most one winner. You register a hash of your entry before the deadline, and pay only

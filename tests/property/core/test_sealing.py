@@ -62,6 +62,6 @@ def test_key_that_is_copied_after_the_offer_adds_no_stake():
 
 def test_leak_is_material_for_96_weights_with_default_terms_and_else_for_a_twentieth_of_the_model():
     assert compute_exposed_size(DEFAULT_ATTEMPTS) == 4 * 96
-    assert compute_exposed_size(DEFAULT_ATTEMPTS, submissions=3) == 3 * 4 * 96
+    assert compute_exposed_size(DEFAULT_ATTEMPTS, earlier_attempts=3) == 4 * (96 + 3 * 12)
     assert compute_exposed_size(DEFAULT_ATTEMPTS + 1) == 20 * 120
     assert compute_exposed_size(255) == 20 * 6_120

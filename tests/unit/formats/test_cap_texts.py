@@ -12,17 +12,10 @@ TERMS = RewardSchedule(RewardRule.CAPPED, reward_rate=1, max_reward=1_000)  # th
 
 
 @pytest.mark.parametrize(
-    ("paid", "remainder", "reason"),
-    [
-        (1_000, 0, "only what was left in the pool"),
-        (1_500, 500, "The cap reduced"),
-        (1_700, 300, "already paid, or the pool had no more left"),
-        (1_700, None, "The cap reduced"),
-    ],
+    ("reserved", "reason"), [(40, "only what was left in the pool"), (41, "The cap reduced"), (None, "The cap reduced")]
 )
-def test_reduced_reward_names_its_cause(paid, remainder, reason):
-    ledger = Ledger(rewards_paid=paid, remainder=remainder)
-    assert reason in explain_reduction(TERMS, ledger, score=1_400, gain=420, reward=40, token=ETH)
+def test_reduced_reward_names_its_cause(reserved, reason):
+    assert reason in explain_reduction(TERMS, gain=420, reward=40, reserved=reserved, token=ETH)
 
 
 def test_nearly_empty_pool_is_not_taken_for_overpaid_progress():

@@ -46,8 +46,8 @@ min_reward_option = click.option(
     "--min-reward",
     metavar="AMOUNT",
     help="Your entry's price in a continuous project, such as '0.2 ETH'. A smaller reward is a miss, which keeps the "
-    "entry secret. By default, half of the dry run's reward. It is required if the project has a Python evaluator, and "
-    "a dry run is impossible or earns very little. At a terminal, you are then asked for it.",
+    "entry secret. By default, half of its worth in a dry run. It is required if the pool cannot pay that, or if a dry "
+    "run with a Python evaluator is impossible or earns very little. At a terminal, you are then asked for it.",
 )
 
 

@@ -124,6 +124,7 @@ def describe_trial(trial: Trial, token: Token = ETH, *, shows_training_scores: b
         **({"why": trial.miss} if trial.miss else {}),
         "chance": f"about {trial.promotion_chance:.0%} to be promoted, based on {trial.drawings * trial.rounds} rounds",
         **_describe_reward(trial, token),
+        **_describe_worth(trial, token),
         **label_samples(trial.examples),
         **({"warning": " ".join(map(Finding.describe, trial.findings))} if trial.findings else {}),
     }
@@ -148,6 +149,12 @@ def _describe_reward(trial: Trial, token: Token) -> dict[str, str]:
     if trial.next_step:
         return {"reward": f"{own} with these scores; {trial.next_step}"}
     return {"reward": f"{own} with these scores; a perfect model earns up to {token.format(trial.best_reward)} now"}
+
+
+def _describe_worth(trial: Trial, token: Token) -> dict[str, str]:
+    if not trial.worth or trial.worth == trial.reward:
+        return {}
+    return {"worth": f"{token.format(trial.worth)}, which the project cannot pay until its owner tops it up"}
 
 
 def _describe_training_rows(trial: Trial, measure: Measure, *, shows_scores: bool) -> dict[str, str]:

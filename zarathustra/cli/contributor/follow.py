@@ -229,7 +229,8 @@ def print_outcome(steps: Steps, progress: Progress, measure: Measure = UNKNOWN_M
     final = progress.submission
     is_scored_baseline = progress.index == BASELINE_INDEX and final.outcome in SCORED
     steps.note(**_describe_result(progress, measure))
-    steps.add("outcome", final.outcome.name, outcome=final.outcome)
+    cause = f": overtaken by submission {progress.overtaken_by}" if progress.overtaken else ""
+    steps.add("outcome", final.outcome.name + cause, outcome=final.outcome)
     if is_scored_baseline:
         steps.add("baseline", measure.format_score(final.challenger_score))
     elif final.outcome in SCORED:
@@ -282,7 +283,7 @@ def _echo_progress(progress: Progress, *, role: str) -> None:
         "submission": f"{progress.index} of project {progress.project_id}",
         role: "none: this is the check of the test set" if is_check else format_data(submission.contributor),
         "status": _describe_status(progress),
-        "file": submission.parameters_cid or "hidden until the reveal",
+        "file": submission.parameters_cid or ("hidden until the reveal" if progress.price is None else "sealed"),
     }
     echo_rows({**rows, "report": progress.report_cid} if progress.report_cid else rows)
     click.echo()

@@ -8,6 +8,7 @@ from functools import cache, partial
 
 import click
 
+from zarathustra.chain.nodes.answers import Refused
 from zarathustra.cli.context import (
     ID,
     Account,
@@ -28,7 +29,8 @@ from zarathustra.cli.output import echo_plain, echo_warning
 from zarathustra.cli.running import read
 from zarathustra.cli.tickets import tickets_option
 from zarathustra.core.errors import Invalid
-from zarathustra.core.outcomes import SCORED
+from zarathustra.core.events import SubmissionReturned
+from zarathustra.core.outcomes import SCORED, Outcome
 from zarathustra.core.project import SubmissionStatus
 from zarathustra.core.types import Address, ProjectId
 from zarathustra.formats.measures import Measure
@@ -43,7 +45,7 @@ from zarathustra.sdk.network.config import Network
 from zarathustra.sdk.projects.listing import Entry
 from zarathustra.sdk.projects.scoring import fetch_measure, is_in_competition
 from zarathustra.sdk.submissions.contributor import is_unfinished
-from zarathustra.sdk.submissions.progress import list_submissions
+from zarathustra.sdk.submissions.progress import fetch_events, list_submissions
 from zarathustra.sdk.submissions.tickets import Ticket, TicketFolder
 from zarathustra.signing.ecdsa import sign_digest
 
@@ -147,7 +149,8 @@ def _echo_tables(network: Network, submissions: Sequence[Entry], lists: Sequence
         scored = {one.project_id for one in submissions if one.submission.outcome in SCORED}
         measures = read(network, lambda reader: _fetch_measures(reader, scored))
         names = ("project", "#", "status", "outcome", "score", "counted gain")
-        echo_table(names, [_describe_entry(one, measures) for one in submissions])
+        overtaken = read(network, lambda reader: _find_overtaken(reader, submissions))
+        echo_table(names, [_describe_entry(one, measures, is_overtaken=one in overtaken) for one in submissions])
     if lists:
         blank_line = "\n" if submissions else ""
         echo_plain(blank_line + "\n\n".join(map(str, lists)))
@@ -158,9 +161,23 @@ async def _fetch_measures(reader: Reader, project_ids: Collection[ProjectId]) ->
     return dict(zip(project_ids, measures, strict=True))
 
 
-def _describe_entry(entry: Entry, measures: Mapping[ProjectId, Measure]) -> tuple[object, ...]:
+async def _find_overtaken(reader: Reader, submissions: Sequence[Entry]) -> list[Entry]:
+    """Return the submissions that are CANCELLED because another one won first. Only an event tells that."""
+    overtaken = []
+    for entry in submissions:
+        if entry.submission.outcome is Outcome.CANCELLED:
+            with suppress(Refused):  # the node lacks old logs
+                events = await fetch_events(reader, entry.project_id, entry.index)
+                if any(isinstance(event.fact, SubmissionReturned) for event in events):
+                    overtaken.append(entry)
+    return overtaken
+
+
+def _describe_entry(entry: Entry, measures: Mapping[ProjectId, Measure], *, is_overtaken: bool) -> tuple[object, ...]:
     submission, score, gain = entry.submission, "-", "-"
     outcome = submission.outcome.name if submission.status is SubmissionStatus.FINAL else "-"
+    if is_overtaken:
+        outcome += ": overtaken"
     if submission.outcome in SCORED:
         measure = measures[entry.project_id]
         score, gain = (

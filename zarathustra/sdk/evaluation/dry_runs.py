@@ -26,6 +26,7 @@ from zarathustra.core.rewards import (
     compute_payout,
     compute_reward,
     compute_unpaid,
+    compute_worth,
     is_limited_by_pool,
     is_paid_for,
 )
@@ -130,6 +131,7 @@ class Trial:
         is_pool_short: Whether the pool's remainder causes `cap_loss`, and not the cap.
         cumulative_gain: If the cumulative reward pays for more than `gain_lower_bound`, the gain that it pays for: the
             proven gain over the baseline, less all that earlier winners were paid for. Otherwise None.
+        worth: In a continuous project, what these scores would earn if the pool held enough. The default price is half.
     """
 
     outcome: Outcome
@@ -156,6 +158,7 @@ class Trial:
     reward_text: str = ""
     cumulative_gain: Micro | None = None
     is_pool_short: bool = False
+    worth: Wei | None = None
 
     def __repr__(self) -> str:
         warning = summarize(self.findings)
@@ -227,11 +230,13 @@ async def try_model(reader: Reader, project_id: ProjectId, parameters: bytes, *,
                 reader, project_id, project, artefacts, request, trust_owner=trust_owner
             )
         trial = replace(trial, findings=(*trial.findings, *found))
-        reward, token = predict_reward(project, trial), await reader.tokens.fetch(project.params.token)
-        record.save_dry_run(compute_cid(parameters), trial.outcome, reward)
+        trial = replace(trial, worth=predict_worth(project, trial))
+        token = await reader.tokens.fetch(project.params.token)
+        record.save_dry_run(compute_cid(parameters), trial.outcome, trial.worth)
         if trial.outcome in LOSES_BOND:
             trial = _warn_of_loss(trial, await _describe_loss(reader, project_id, project), artefacts.base)
-        if reward is not None:
+        if trial.worth is not None:
+            reward = compute_payout(project.params, Ledger.of(project), _count_gain(trial))
             offer = await fetch_best_offer(reader, project_id, artefacts.spec.measure)
             trial = _add_rewards(trial, reward, token, offer)
         if trial.best_reward and has_goal(artefacts.evaluator):
@@ -309,10 +314,14 @@ async def _fetch_task_rewards(reader: Reader, project_id: ProjectId, project: Pr
     return TaskRewards(terms.parameters_cid, project.rewards_paid, terms.reward_rate, terms.min_gain)
 
 
-def predict_reward(project: Project, trial: Trial) -> Wei | None:
+def predict_worth(project: Project, trial: Trial) -> Wei | None:
     """Return what a dry run's scores earn in a continuous project if it has the funds, or None without scores."""
-    certified = replace(trial, gain_lower_bound=trial.cumulative_gain or trial.gain_lower_bound)
-    return compute_payout(project.params, Ledger.of(project), certified) if trial.outcome in SCORED else None
+    return compute_worth(project.params, Ledger.of(project), _count_gain(trial)) if trial.outcome in SCORED else None
+
+
+def _count_gain(trial: Trial) -> Trial:
+    """Return a dry run with the bound that operators would certify."""
+    return replace(trial, gain_lower_bound=trial.cumulative_gain or trial.gain_lower_bound)
 
 
 async def _describe_loss(reader: Reader, project_id: ProjectId, project: Project) -> str:

@@ -31,7 +31,10 @@ class ChampionRecord:
         return list_records(f"champions/{self.project}")
 
     def save_dry_run(self, model: Cid, outcome: Outcome, reward: Wei | None = None) -> None:
-        """Record a dry run against this champion. `model` is the plain model's CID."""
+        """Record a dry run against this champion. `model` is the plain model's CID.
+
+        `reward` is the model's worth, without the pool's limit, so it stays true after a top-up.
+        """
         self.save()
         save_record(f"dry-run-rewards/{self.project}", model, f"{self.champion} {'' if reward is None else reward}")
         save_record(f"dry-runs/{self.project}", model, f"{self.champion} {outcome.name}")

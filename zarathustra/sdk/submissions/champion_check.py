@@ -17,7 +17,7 @@ from zarathustra.core.outcomes import SCORED, Outcome
 from zarathustra.core.project import Project
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import ProjectId, SubmissionIndex, Wei
-from zarathustra.sdk.evaluation.dry_runs import OTHER_FROZEN_WEIGHTS, Trial, check_cap_loss, predict_reward, try_model
+from zarathustra.sdk.evaluation.dry_runs import OTHER_FROZEN_WEIGHTS, Trial, check_cap_loss, predict_worth, try_model
 from zarathustra.sdk.network.client import Reader
 from zarathustra.sdk.projects.cap_warnings import fetch_contributor_warnings
 from zarathustra.sdk.projects.champion_records import ChampionRecord, fetch_champion_record
@@ -69,22 +69,24 @@ class ChampionCheck:
     """The comparison with the champion that precedes a commit.
 
     Attributes:
-        reward: The reward of the dry run that the check has made or found, if that gave scores.
+        worth: What the dry run that the check has made or found earns without the pool's limit, if it gave scores.
         rewards_paid: The project's rewards while the champion of that dry run reigned, once the check has run.
         failure: Why the check's own dry run gave no reward.
-        earlier_reward: The most that the model is known to have earned in a dry run against a former champion.
-        rival: The submission of another account that has become the champion since the contributor started.
+        earlier_worth: The most that the model is known to have been worth in a dry run against a former champion.
+        new_champion: The submission that has become the champion since the contributor started.
+        is_own_champion: Whether that submission is the contributor's own.
     """
 
     reader: Reader
     tickets: TicketFolder
     notify: Notify
     score: TryModel = try_model
-    reward: Wei | None = field(default=None, init=False)
+    worth: Wei | None = field(default=None, init=False)
     rewards_paid: Wei | None = field(default=None, init=False)
     failure: str = field(default="", init=False)
-    earlier_reward: Wei = field(default=Wei(0), init=False)
-    rival: SubmissionIndex | None = field(default=None, init=False)
+    earlier_worth: Wei = field(default=Wei(0), init=False)
+    new_champion: SubmissionIndex | None = field(default=None, init=False)
+    is_own_champion: bool = field(default=False, init=False)
     _champions: set[str] = field(default_factory=set, init=False)  # met by this command, which may wait for a slot
     _has_python_evaluator: bool | None = field(default=None, init=False)
 
@@ -100,11 +102,11 @@ class ChampionCheck:
             checked = record
         return [*self._find_lost_tickets(attempts), *risks]
 
-    async def find_reward(self, ticket: Ticket, model: bytes) -> None:
-        """Set only `reward` or `failure`, from a recorded dry run against the champion or else from a new one."""
+    async def find_worth(self, ticket: Ticket, model: bytes) -> None:
+        """Set only `worth` or `failure`, from a recorded dry run against the champion or else from a new one."""
         self.rewards_paid = (await self.reader.market.fetch_stored_project(ticket.project_id)).rewards_paid
-        self._read_rewards(await fetch_champion_record(self.reader, ticket.project_id), ticket)
-        if self.reward is None:
+        self._read_worths(await fetch_champion_record(self.reader, ticket.project_id), ticket)
+        if self.worth is None:
             await self._make_dry_run(ticket.project_id, model)
 
     async def fetch_has_python_evaluator(self, project_id: ProjectId) -> bool:
@@ -113,9 +115,9 @@ class ChampionCheck:
             self._has_python_evaluator = (await fetch_spec(self.reader, project_id, "evaluator")).has_python_evaluator
         return self._has_python_evaluator
 
-    def _read_rewards(self, record: ChampionRecord, ticket: Ticket) -> None:
-        self.reward, self.failure = record.find_reward(ticket.model_cid), ""
-        self.earlier_reward = max(self.earlier_reward, record.find_outdated_reward(ticket.model_cid) or Wei(0))
+    def _read_worths(self, record: ChampionRecord, ticket: Ticket) -> None:
+        self.worth, self.failure = record.find_reward(ticket.model_cid), ""
+        self.earlier_worth = max(self.earlier_worth, record.find_outdated_reward(ticket.model_cid) or Wei(0))
 
     def _find_lost_tickets(self, attempts: Attempts) -> list[Finding]:
         return [
@@ -133,16 +135,18 @@ class ChampionCheck:
         if not attempts.finished:
             return
         verdicts = [{"index": index, "outcome": stored.outcome.name} for index, stored in attempts.finished.items()]
-        listed = ", ".join("{outcome} as submission {index}".format_map(verdict) for verdict in verdicts)
+        listed = ", ".join(
+            f"{_name_verdict(stored.outcome)} as submission {index}" for index, stored in attempts.finished.items()
+        )
         text = f"this model was {listed}. Submitting it again takes a new bond"
         self.notify(Notice("earlier verdict", text, {"earlier_verdicts": verdicts}))
 
     async def _check_against(self, record: ChampionRecord, model: bytes, attempts: Attempts) -> list[Finding]:
         project_id = attempts.ticket.project_id
-        self._read_rewards(record, attempts.ticket)
+        self._read_worths(record, attempts.ticket)
         situation, advice = await self._fetch_situation(record, attempts), list[Finding]()
         if situation.is_copy:
-            self.reward = Wei(0)
+            self.worth = Wei(0)
         else:
             if situation.has_new_champion:
                 await self._report_new_champion(situation.champion, attempts.ticket)
@@ -158,11 +162,10 @@ class ChampionCheck:
     async def _report_new_champion(self, index: SubmissionIndex, ticket: Ticket) -> None:
         champion = await self.reader.market.fetch_submission(ticket.project_id, index)
         facts = {"new_champion": index}
-        if champion.contributor == ticket.contributor:
-            self.rival = None
+        self.new_champion, self.is_own_champion = index, champion.contributor == ticket.contributor
+        if self.is_own_champion:
             self.notify(Notice("to beat", f"your own submission {index}, which is the champion", facts))
         else:
-            self.rival = index
             self.notify(Notice("new champion", f"submission {index} has become the champion since you started", facts))
 
     async def _fetch_situation(self, record: ChampionRecord, attempts: Attempts) -> Situation:
@@ -193,15 +196,15 @@ class ChampionCheck:
         return offer.key is not None and cid == await fetch_model_cid(self.reader, project_id, champion)
 
     async def _make_dry_run(self, project_id: ProjectId, model: bytes) -> Trial | NoScore:
-        """Make a dry run, and keep its reward, or else the reason why it has none."""
+        """Make a dry run, and keep its worth, or else the reason why it has none."""
         project = await self.reader.market.fetch_project(project_id)
         try:
             trial = await predict_verdict(self.reader, project_id, model, self.score)
         except ZarathustraError as error:
             self.failure = error.message
             return NoScore.IMPOSSIBLE if isinstance(error, DryRunImpossibleError) else NoScore.FAILED
-        self.reward = predict_reward(project, trial)
-        if self.reward is None:
+        self.worth = predict_worth(project, trial)
+        if self.worth is None:
             about_versions = _list_version_warnings(trial.findings)
             sentences = [f"the dry run ended with {trial.outcome.name}", *map(str, about_versions)]
             self.failure = ". ".join(sentences).removesuffix(".")
@@ -221,6 +224,10 @@ class ChampionCheck:
         if OTHER_FROZEN_WEIGHTS in trial.findings:
             advice.append(OTHER_FROZEN_WEIGHTS)
         return replace(situation, dry_run=trial.outcome, cap_loss=trial.cap_loss), advice
+
+
+def _name_verdict(outcome: Outcome) -> str:
+    return "returned unscored" if outcome is Outcome.CANCELLED else outcome.name
 
 
 def _list_version_warnings(findings: Iterable[Finding]) -> list[Finding]:
@@ -257,7 +264,8 @@ def _describe_risk(rule: Rule, situation: Situation, project_id: ProjectId, fail
                 f"{dry_run} shows the reason." if situation.dry_run is Outcome.INVALID else f"{pull}, and train on.",
             )
         case Rule.CAPPED_REWARD:
-            return "Another model has won meanwhile, and the cap would now take half of your reward or more.", ""
+            loss = "the cap or the pool's limit would now take half of your reward or more"
+            return f"Submission {situation.champion} has won meanwhile, and {loss}.", ""
         case _:
             cause = f" ({failure})" if failure else ""
             return (

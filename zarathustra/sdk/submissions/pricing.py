@@ -2,7 +2,8 @@
 
 Encryption alone would let an owner's evaluator shrink the gain on operators' machines, and buy the model for the
 smallest reward. A Python evaluator also decides the dry run, so a default price then has a floor in the project's
-terms. Only the contributor can go below it.
+terms. Only the contributor can go below it. A default price also ignores the pool's limit, or a small remainder would
+buy the model.
 """
 
 from dataclasses import dataclass, replace
@@ -27,6 +28,7 @@ OPTION: Final = "`min_reward` (--min-reward)"
 STATE_PRICE: Final = (
     f"To submit it as it is, pass {OPTION}, the lowest reward for which it may become public, such as '0.2 ETH'."
 )
+TOP_UP: Final = "To be paid in full, ask the owner to top the project up first."
 FLOOR_PERCENT: Final = 1  # of the maximum reward, for an owner who has chosen a tiny bond
 
 MinReward = str | int | None
@@ -46,12 +48,11 @@ class Pricing:
         """Return what is wrong with the stated price, or why one is needed. Call this after `check.run`."""
         if self.stated is not None:
             return self._check_stated_price(self.stated, is_sealed=ticket.seal is not None)
-        if ticket.seal is None or ticket.seal.is_price_stated or not await self._can_owner_underpay():
+        if ticket.seal is None or ticket.seal.is_price_stated or self.is_fixed:
             return []
-        if ticket.offer is not None and self.check.reward is None:  # it keeps the price of its earlier dry run
+        if ticket.offer is not None and self.check.worth is None:  # it keeps the price of its earlier dry run
             return []
-        cause = self._explain_missing_default()
-        return [Finding(Rule.PRICE_NEEDED, f"{cause}. So your model needs a price.", STATE_PRICE)] if cause else []
+        return await self._check_default_price()
 
     async def reprice(self, ticket: Ticket) -> Ticket:
         """Return a ticket with the stated price, or else with the default that the check's dry run gives.
@@ -62,14 +63,37 @@ class Pricing:
             return ticket
         if self.stated is not None:
             return self._set_terms(replace(ticket, seal=replace(ticket.seal, is_price_stated=True)), self.stated)
-        if ticket.offer is not None and self.check.reward is None:
+        if ticket.offer is not None and self.check.worth is None:
             return ticket
         if ticket.offer is not None and ticket.seal.is_price_stated:
             return self._set_terms(ticket, ticket.offer.price)
-        half = _halve(self.check.reward or 0)
-        if not await self._can_owner_underpay():
-            return self._set_terms(ticket, half)
-        return ticket if self._explain_missing_default() else self._set_terms(ticket, max(half, self._floor))
+        if await self._check_default_price():
+            return ticket
+        return self._set_terms(ticket, await self._compute_default_price())
+
+    async def _compute_default_price(self) -> Wei:
+        half = _halve(self.check.worth or 0)
+        return max(half, self._floor) if await self._can_owner_underpay() else half
+
+    async def _check_default_price(self) -> list[Finding]:
+        """Return why the check's dry run gives no safe default price, if it gives none."""
+        if await self._can_owner_underpay() and (cause := self._explain_missing_default()):
+            return [Finding(Rule.PRICE_NEEDED, f"{cause}. So your model needs a price.", STATE_PRICE)]
+        if cause := self._explain_short_pool(await self._compute_default_price()):
+            return [Finding(Rule.PRICE_NEEDED, f"{cause}. So your model needs a price.", f"{TOP_UP} {STATE_PRICE}")]
+        return []
+
+    def _explain_short_pool(self, price: Wei) -> str:
+        """Return why the pool's remainder must not buy the model at its default `price`, or "" if it may."""
+        largest, worth, show = find_largest_reward(self.project), self.check.worth, self.token.format
+        if largest == self.project.max_reward:
+            return ""
+        left = f"The pool has only {show(largest)} left"
+        if not worth:  # its default price would be zero
+            return f"{left}, and no dry run shows what your model is worth"
+        if price > largest:
+            return f"{left}, but your model is worth {show(worth)}, and its default price is {show(price)}"
+        return ""
 
     def _set_terms(self, ticket: Ticket, price: Wei) -> Ticket:
         """Return a ticket with this price, and with the limit at which rivals' wins would push the model below it."""
@@ -77,7 +101,7 @@ class Pricing:
         if not check.reader.deployment.get_release(self.project_id).returns_offers:
             return ticket.with_price(price)
         paid = self.project.rewards_paid if check.rewards_paid is None else check.rewards_paid
-        return ticket.with_price(price, compute_paid_limit(rewards_paid=paid, price=price, worth=check.reward))
+        return ticket.with_price(price, compute_paid_limit(rewards_paid=paid, price=price, worth=check.worth))
 
     async def update_price(self, path: Path, ticket: Ticket) -> Ticket:
         """Reprice a saved ticket and report its price, unless its offer is out."""
@@ -119,34 +143,40 @@ class Pricing:
     def _explain_missing_default(self) -> str:
         """Return why a Python evaluator's dry run gives no safe default price, or "" if it gives one."""
         check, show = self.check, self.token.format
-        if check.reward is None:
+        if check.worth is None:
             return f"No dry run shows what your model earns ({check.failure})"
         # An evaluator could score fairly while the contributor looks, and shrink the gain after its owner's win.
-        has_halved = check.reward < _halve(check.earlier_reward)
-        if check.reward >= self._floor and not has_halved:
+        has_halved = check.worth < _halve(check.earlier_worth)
+        if check.worth >= self._floor and not has_halved:
             return ""
-        earned = show(check.reward) if check.reward else "nothing"
-        if has_halved or check.rival is not None:
-            winner = "Another model" if check.rival is None else f"A rival's submission {check.rival}"
-            before = f", but earned {show(check.earlier_reward)} before" if check.earlier_reward else ""
-            return f"{winner} has won since you started. Yours earns {earned} against the new champion{before}"
-        if not check.reward:
+        earned = show(check.worth) if check.worth else "nothing"
+        has_rival = check.new_champion is not None and not check.is_own_champion
+        if has_halved or has_rival:
+            before = f", but earned {show(check.earlier_worth)} before" if check.earlier_worth else ""
+            return f"{self._describe_new_champion()}. This model earns {earned} against the new champion{before}"
+        if not check.worth:
             return "Your gain over the champion is too small to earn anything in a dry run"
         return (
             f"Your gain is small: it earns {earned} in a dry run, and the lowest default price is {show(self._floor)}"
         )
 
+    def _describe_new_champion(self) -> str:
+        if (index := self.check.new_champion) is None:
+            return "The champion has changed since you started"
+        whose = "Your own" if self.check.is_own_champion else "A rival's"
+        return f"{whose} submission {index} has won since you started"
+
     def _report_price(self, ticket: Ticket) -> None:
         """Tell the user a ticket's price, and warn if the dry run earns less."""
         if ticket.seal is None or ticket.offer is None or self.is_fixed:
             return
-        price, reward = ticket.offer.price, self.check.reward
+        price, reward = ticket.offer.price, self.check.worth
         if ticket.seal.is_price_stated:
             source = ""
         elif price == self._floor:
             source = ", the lowest default price"
         else:
-            source = ", half of the dry run's reward"
+            source = ", half of its worth in the dry run"
         if price:
             text = f"{self.token.format(price)}{source}; a smaller reward is a miss, which keeps your model secret"
         else:

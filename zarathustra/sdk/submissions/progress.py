@@ -142,6 +142,8 @@ async def fetch_progress(reader: Reader, project_id: ProjectId, index: Submissio
     submission = await reader.market.fetch_submission(project_id, index)
     competition = await reader.holdout.fetch_competition(project_id)
     seen = await _find_events(reader, project_id, index, project, submission)
+    if submission.status is not SubmissionStatus.FINAL:  # it may have ended between the two reads
+        seen = [event for event in seen if not isinstance(event.fact, SubmissionSettled | SubmissionReturned)]
     posted = _find_last_event(seen, TaskSubmitted)
     report_cid = None if posted is None else Cid(posted.proof_of_task)
     situation = Situation(
@@ -172,7 +174,7 @@ async def fetch_progress(reader: Reader, project_id: ProjectId, index: Submissio
         kind=classify_submission(competition, index),
         miss=await _fetch_miss(reader, project_id, submission, project, offer) if is_miss else "",
         reward=reward,
-        reduction=_explain_reduction(project, submission, reward) if reward else "",
+        reduction=await _explain_reduction(reader, project_id, project, submission, reward) if reward else "",
         prize=winner.amount if winner else "",
         lost_bond="" if lost is None or has_won else await _format_lost_bond(reader, project, lost),
         lost_bond_wei=lost,
@@ -309,11 +311,14 @@ async def _format_lost_bond(reader: Reader, project: StoredProject, lost: Wei) -
     return f"{token.format(lost)} of {token.format(project.bond)}"
 
 
-def _explain_reduction(project: StoredProject, submission: Submission, reward: Reward) -> str:
+async def _explain_reduction(
+    reader: Reader, project_id: ProjectId, project: StoredProject, submission: Submission, reward: Reward
+) -> str:
     from zarathustra.formats.cap_texts import explain_reduction  # loads numpy
 
-    score, gain = submission.challenger_score, submission.gain_lower_bound
-    return explain_reduction(project, project.ledger, score=score, gain=gain, reward=reward.amount, token=reward.token)
+    funds = await reader.market.fetch_task_funds(project_id, submission.k)
+    gain, reserved = submission.gain_lower_bound, funds.reserved if funds else None
+    return explain_reduction(project, gain=gain, reward=reward.amount, reserved=reserved, token=reward.token)
 
 
 async def _fetch_reason(reader: Reader, report_cid: Cid) -> Reason | None:

@@ -28,14 +28,15 @@ from zarathustra.core.findings import Finding, Refusal, Rule, parse_accept
 from zarathustra.core.outcomes import Code, Outcome
 from zarathustra.core.project import RewardRule, SubmissionStatus
 from zarathustra.core.reasons import Reason
-from zarathustra.core.sealing import RECIPIENT_BLOCKS
+from zarathustra.core.sealing import RECIPIENT_BLOCKS, compute_exposed_size
 from zarathustra.formats.sealed_model import derive_operator_key, find_model_key, open_model
 from zarathustra.sdk.accounts.rewards import fetch_withheld_rewards
 from zarathustra.sdk.evaluation import dry_runs
 from zarathustra.sdk.network import polling
 from zarathustra.sdk.network.client import Client
 from zarathustra.sdk.projects.champion_records import fetch_champion_record
-from zarathustra.sdk.submissions import flow, recipients, winner_key
+from zarathustra.sdk.submissions import flow, recipients, review, winner_key
+from zarathustra.sdk.submissions.contributor import create_ticket
 from zarathustra.sdk.submissions.extending import Extender
 from zarathustra.sdk.submissions.flow import commit_model, enter, find_ticket, resume_submission, wait_until_settled
 from zarathustra.sdk.submissions.progress import fetch_progress
@@ -51,6 +52,7 @@ pytest_plugins = ["tests.kit.chain.anvil_fixture"]
 
 RATE, GAIN = 2 * 10**11, 4_000_000
 REWARD = RATE * GAIN
+LOW = -10_000_000  # a baseline's score that leaves room under the cap
 TERMS = replace(LINE_TERMS, reward_rule=RewardRule.CAPPED, reward_rate=RATE, max_reward=ETHER, pool=3 * ETHER)
 MODEL, OTHER = build_model(0.0123), build_model(0.5)
 WEIGHT = MODEL[-4:]
@@ -194,6 +196,7 @@ async def test_overtaken_model_comes_back_with_its_bond_and_learns_what_it_would
     progress = await trainer.fetch_progress(entered.index)
     assert (progress.submission.outcome, progress.lost_bond_wei) == (Outcome.CANCELLED, 0)
     assert (progress.overtaken_by, progress.worth_wei) == (1, REWARD // 5)
+    assert progress.status == "returned unscored: overtaken by submission 1"
     assert "Submission 1 won first" in progress.explanation
     assert "would earn about 0.16 ETH now" in progress.explanation
     await trainer.assert_secret(entered)
@@ -210,21 +213,68 @@ async def test_model_is_scored_after_a_rivals_win_unless_its_offer_says_otherwis
     assert (await trainer.market.reader.fetch_stored_submission(1, entered.index)).status is SubmissionStatus.EVALUATING
 
 
-async def test_one_reward_is_sold_in_steps_and_a_price_above_the_remainder_is_refused(trainer):
+async def test_one_reward_is_sold_in_steps_but_its_remainder_buys_only_a_model_offered_for_that_little(trainer):
     market, submit = trainer.market, partial(enter, trainer.client, trainer.tickets, 2, MODEL, accepted=EXPOSED)
     await publish(market, replace(TERMS, pool=ETHER), artefacts=build_artefacts())
     await market.win_sealed(2, OTHER, improve(GAIN))
     score = predict(Outcome.IMPROVED, gain=GAIN, champion=900_000 + GAIN)
     assert await list_refused(submit(score=score, min_reward="0.3 ETH")) == ["unreachable-price"]
 
-    await submit(score=score)
-    assert (await market.reader.fetch_offer(2, 2)).price <= ETHER - REWARD
+    for begin in (enter, commit_model, prepare_entry):
+        with pytest.raises(Refusal, match=r"only 0\.2 ETH left, but your model is worth 0\.8 ETH.*price-needed"):
+            await begin(trainer.client, trainer.tickets, 2, MODEL, score=score, accepted=FORCED)
+
+    await submit(score=score, min_reward="0.2 ETH")
     assert (await market.open_task()).input.rewards.rewards_paid == REWARD
     await market.certify(Verdict(Code.VALID, 900_000 + GAIN, 900_000 + 2 * GAIN, GAIN))
 
     assert (await market.reader.fetch_stored_project(2)).rewards_paid == ETHER
+    assert "only what was left in the pool" in (await fetch_progress(trainer.client.reader, 2, 2)).reduction
     with pytest.raises(Invalid, match="pool cannot pay"):
         await enter(trainer.client, trainer.tickets, 2, build_model(0.7), score=score, accepted=EXPOSED)
+
+
+async def test_recorded_dry_run_on_a_short_pool_gives_the_full_price_after_a_top_up(trainer):
+    market = trainer.market
+    submit = partial(enter, trainer.client, trainer.tickets, 2, MODEL, score=never_score, accepted=EXPOSED)
+    await publish(
+        market, replace(TERMS, pool=ETHER), artefacts=build_artefacts(), verdict=Verdict(Code.VALID, LOW, LOW)
+    )
+    await market.win_sealed(2, OTHER, Verdict(Code.VALID, LOW, LOW + 4_900_000, 4_900_000))
+    trial = await dry_runs.try_model(trainer.client.reader, 2, MODEL)
+    assert trial.reward == ETHER // 50 < trial.worth // 10
+    assert await list_refused(submit()) == ["price-needed"]
+
+    await open_account(market, ACCOUNTS[OWNER]).market.top_up(2, pool=ETHER, budget=0, value=ETHER)
+    await submit()
+    assert (await market.reader.fetch_offer(2, 2)).price == trial.worth // 2
+
+
+async def test_resume_pays_no_bond_once_the_pool_is_below_the_default_price(trainer, monkeypatch):
+    market, tickets = trainer.market, trainer.tickets
+    await publish(market, replace(TERMS, pool=ETHER), artefacts=build_artefacts())
+    with monkeypatch.context() as patch:
+        patch.setattr(flow, "commit", AsyncMock(side_effect=InterruptedError))
+        with pytest.raises(InterruptedError):
+            await commit_model(trainer.client, tickets, 2, MODEL, score=WINS, accepted=EXPOSED)
+    [(path, ticket)] = tickets.list_open(market.deployment, trainer.client.address).tickets
+    await market.win_sealed(2, OTHER, improve(GAIN))
+
+    score = predict(Outcome.IMPROVED, gain=GAIN, champion=900_000 + GAIN)
+    assert await list_refused(resume_submission(trainer.client, tickets, path, ticket, score=score)) == ["price-needed"]
+    assert (await market.reader.fetch_stored_project(2)).submission_count == 2
+
+
+async def test_resubmission_counts_only_the_attempts_that_operators_made(trainer, monkeypatch):
+    monkeypatch.setattr(review, "count_data_bytes", lambda _model: compute_exposed_size(TERMS.max_attempts, 2) + 1)
+    for waited_attempts in (0, 0, 1):
+        entered = await trainer.submit(accepted=frozenset())
+        await trainer.market.open_task()
+        await mine(trainer.market.rpc, waited_attempts * TERMS.attempt_blocks)
+        await trainer.market.certify(Verdict())
+        await within(wait_until_settled(trainer.client, trainer.tickets, entered))
+    with pytest.raises(Refusal, match="may have leaked another 48 bytes"):
+        await trainer.submit(accepted=frozenset())
 
 
 async def test_sponsor_pays_no_bond_for_an_offer_that_a_win_has_outdated(trainer):
@@ -264,6 +314,30 @@ async def test_contributor_offers_at_once_behind_absent_ones_who_time_out_togeth
         await mine(market.rpc, blocks)
         await market.owner_market.advance(1, 16)
 
+    assert (await market.reader.fetch_stored_submission(1, entered.index)).status is SubmissionStatus.EVALUATING
+
+
+async def test_offers_that_come_back_for_free_only_delay_a_model_until_the_time_to_offer_is_over(trainer):
+    market, cid, stale_blocks = trainer.market, compute_cid(OTHER), 300
+    blocker = open_account(market, EcdsaSecretKey.from_int(0xF00))
+    await market.rpc.call("anvil_setBalance", "0x" + blocker.address.hex(), hex(ETHER))
+    await market.win_sealed(1, OTHER, improve(GAIN // 100))
+    await mine(market.rpc, stale_blocks - 10)
+    ticket = await create_ticket(blocker, 1, cid)
+    excused = await blocker.market.commit(1, ticket.commitment, value=TERMS.bond)
+    await mine(market.rpc, 10)
+    late = await blocker.market.commit(1, ticket.commitment, value=TERMS.bond)
+    entered = await trainer.submit()
+
+    offer = partial(blocker.market.offer, price=0, paid_limit=0, key_hash=b"\1" * 32)
+    await offer(1, excused, cid, ticket.salt)
+    with pytest.raises(Invalid, match="OfferOutdated"):
+        await offer(1, late, cid, ticket.salt)
+    for blocks in (TERMS.reveal_blocks, 11):
+        await mine(market.rpc, blocks)
+        await market.owner_market.advance(1, 16)
+
+    assert await market.reader.fetch_credit(blocker.address, COIN) == 2 * TERMS.bond - TERMS.fee
     assert (await market.reader.fetch_stored_submission(1, entered.index)).status is SubmissionStatus.EVALUATING
 
 
@@ -309,7 +383,8 @@ async def test_reward_that_halves_against_a_new_champion_needs_a_stated_price_or
     await trainer.market.win_sealed(1, OTHER, improve(GAIN // 100))
     bonds = await trainer.count_bonds()
     with pytest.raises(
-        Invalid, match=r"has won.*earns 0\.44 ETH against the new champion, but earned 1 ETH.*--min-reward"
+        Invalid,
+        match=r"Your own submission 1 has won.*earns 0\.44 ETH against the new.*but earned 1 ETH.*--min-reward",
     ):
         await trainer.submit(score=predict(Outcome.IMPROVED, gain=2_200_000, champion=900_000))
     assert await trainer.count_bonds() == bonds
@@ -406,7 +481,7 @@ async def test_miss_after_a_rivals_win_names_the_rival_first(trainer):
     await trainer.market.rpc.call("anvil_setBalance", "0x" + trainer.client.address.hex(), hex(ETHER))
     with pytest.raises(Refusal) as caught:
         await trainer.submit(score=predict(Outcome.NOT_IMPROVED))
-    assert caught.value.message.startswith("A rival's submission 1 has won since you started. Yours earns nothing")
+    assert caught.value.message.startswith("A rival's submission 1 has won since you started. This model earns nothing")
     assert "owner" not in caught.value.message
 
 

@@ -152,7 +152,7 @@ def _describe_reward(trial: Trial, token: Token) -> dict[str, str]:
 
 
 def _describe_worth(trial: Trial, token: Token) -> dict[str, str]:
-    if not trial.worth or trial.worth == trial.reward:
+    if not (trial.reward and trial.worth) or trial.worth == trial.reward:
         return {}
     return {"worth": f"{token.format(trial.worth)}, which the project cannot pay until its owner tops it up"}
 

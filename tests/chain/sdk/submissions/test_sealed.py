@@ -23,6 +23,7 @@ from tests.kit.waiting import within
 from zarathustra.chain.contract_releases import EIGHTH, NEWEST, SEVENTH
 from zarathustra.chain.contracts import COIN
 from zarathustra.chain.stored import RewardStatus
+from zarathustra.cli.contributor.dry_run import describe_trial
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.findings import Finding, Refusal, Rule, parse_accept
 from zarathustra.core.outcomes import Code, Outcome
@@ -180,6 +181,15 @@ async def test_gain_that_the_evaluator_shrinks_misses_the_price_and_says_so(trai
     await trainer.assert_secret(entered)
 
 
+async def test_verdict_that_arrives_between_two_reads_is_not_shown_before_its_outcome(trainer, monkeypatch):
+    await trainer.submit()
+    reader = trainer.client.reader.market
+    pending = await reader.fetch_submission(1, 1)
+    await trainer.market.certify(improve(GAIN))
+    monkeypatch.setattr(type(reader), "fetch_submission", AsyncMock(return_value=pending))
+    assert (await trainer.fetch_progress()).status == "posted"
+
+
 async def overtake(trainer, *, gain, **options):
     """Submit behind a rival that then wins, and let the queue move on."""
     await trainer.market.commit_and_offer(1, OTHER)
@@ -243,6 +253,7 @@ async def test_recorded_dry_run_on_a_short_pool_gives_the_full_price_after_a_top
     await market.win_sealed(2, OTHER, Verdict(Code.VALID, LOW, LOW + 4_900_000, 4_900_000))
     trial = await dry_runs.try_model(trainer.client.reader, 2, MODEL)
     assert trial.reward == ETHER // 50 < trial.worth // 10
+    assert "until its owner tops it up" in describe_trial(trial)["worth"]
     assert await list_refused(submit()) == ["price-needed"]
 
     await open_account(market, ACCOUNTS[OWNER]).market.top_up(2, pool=ETHER, budget=0, value=ETHER)

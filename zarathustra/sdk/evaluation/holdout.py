@@ -64,6 +64,13 @@ async def score_as_operators(
     return await asyncio.to_thread(_score_all, artefacts, test_set, challengers, entries)
 
 
+async def run_baseline(artefacts: Artefacts, test_set: bytes) -> tuple[Evaluator, ModelRun]:
+    """Return the evaluator with its test set, and the baseline's run on that. Raises like `score_test_set`."""
+    await asyncio.to_thread(validate_test_set, artefacts, test_set)
+    await prepare_pinned_base(artefacts.architecture)
+    return await asyncio.to_thread(_run_baseline, artefacts, test_set)
+
+
 def is_clipped(score: int) -> bool:
     """Return whether a score is the lowest possible one, which operators give to any model with very large errors."""
     return score <= -MAX_SCORE_MICRO
@@ -99,29 +106,36 @@ def validate_test_set(artefacts: Artefacts, test_set: bytes) -> None:
 
 
 def _score_all(artefacts: Artefacts, test_set: bytes, challengers: Sequence[bytes], entries: int) -> list[Scores]:
-    run_self_tests()
-    architecture = artefacts.spec.architecture
-    evaluator = _load_evaluator_with_test_set(artefacts.spec, test_set)
+    evaluator, baseline = _run_baseline(artefacts, test_set)
     holdout = cast(Holdout, evaluator.holdout)
-
-    def score(parameters: bytes) -> ModelRun:
-        model, tensors = read_model(architecture, parameters, artefacts.base)
-        return score_blocks(model, build_graph(model, tensors), evaluator)
 
     def compare(parameters: bytes) -> Scores:
         try:
-            challenger = baseline if parameters == artefacts.parameters else score(parameters)
+            challenger = (
+                baseline if parameters == artefacts.parameters else _run_model(artefacts, evaluator, parameters)
+            )
         except Invalid:
             return Scores(Code.INVALID, ZERO, ZERO, ZERO)
         gain = compare_on_test_set(holdout, baseline, challenger, registered=entries)
         return compute_scores(EvaluateResult(Code.VALID, None, baseline.scores, challenger.scores, gain))
 
+    return [compare(parameters) for parameters in challengers or [artefacts.parameters]]
+
+
+def _run_baseline(artefacts: Artefacts, test_set: bytes) -> tuple[Evaluator, ModelRun]:
+    run_self_tests()
+    evaluator = _load_evaluator_with_test_set(artefacts.spec, test_set)
     try:
-        baseline = score(artefacts.parameters)
+        baseline = _run_model(artefacts, evaluator, artefacts.parameters)
         validate_baseline(baseline.scores)
     except Invalid as error:
         raise _add_error_context("the baseline cannot be scored on the test set", error) from error
-    return [compare(parameters) for parameters in challengers or [artefacts.parameters]]
+    return evaluator, baseline
+
+
+def _run_model(artefacts: Artefacts, evaluator: Evaluator, parameters: bytes) -> ModelRun:
+    model, tensors = read_model(artefacts.spec.architecture, parameters, artefacts.base)
+    return score_blocks(model, build_graph(model, tensors), evaluator)
 
 
 def _load_evaluator_with_test_set(spec: ProjectSpec, test_set: bytes) -> Evaluator:

@@ -29,6 +29,7 @@ from zarathustra.sdk.evaluation.preflight import (
 )
 from zarathustra.sdk.evaluation.probes import COPIES
 from zarathustra.sdk.evaluation.ranking import Reversal
+from zarathustra.sdk.evaluation.repairs import object_to_repair
 from zarathustra.sdk.projects.defaults import choose_fee
 from zarathustra.sdk.projects.definition import Terms
 from zarathustra.sdk.projects.fees import check_fees, describe_coverage
@@ -208,6 +209,8 @@ def check_scores(project: LocalProject, tried: Preflight | CompetitionPreflight)
     if tried.needed_blocks > terms.attempt_blocks * terms.max_attempts:
         message = "Operators may not score the largest allowed entry in time: lower the ceilings, or hide fewer rows."
         findings.append(Finding(Rule.SLOW_ROUNDS, message))
+    if not terms.is_class and tried.repair_gain >= max(terms.min_gain, 1):
+        findings.append(object_to_repair(project.measure, tried.repair_gain))
     if _differs_from_estimate(project, tried.test_score):
         findings.append(Finding(Rule.STALE_ESTIMATE, _describe_new_estimate(project, tried.test_score)))
     return findings

@@ -5,15 +5,17 @@ import json
 import numpy as np
 import pandas as pd
 import pytest
+from scipy.special import expit
 
 from tests.kit.media import build_reviews
-from tests.kit.prediction_files import DEADLINE, make_solution, write_data
+from tests.kit.prediction_files import DEADLINE, get_template, make_solution, write_data
 from zarathustra.authoring.competitions.creation import build_competition, init_competition
 from zarathustra.core.errors import Invalid
-from zarathustra.core.findings import Rule
+from zarathustra.core.findings import Refusal, Rule
 from zarathustra.datasets.tables.table import SPLIT_COLUMN
 from zarathustra.drafting.baselines.extreme_targets import find_extreme_values
 from zarathustra.drafting.options import Options
+from zarathustra.kinds.predictions.entries import convert_predictions
 from zarathustra.sdk.evaluation.holdout import score_test_set
 from zarathustra.sdk.projects.saved_findings import load_findings
 from zarathustra.sdk.publishing.checking import run_checks
@@ -105,6 +107,27 @@ async def test_constant_baseline_of_a_solution_is_refused_without_a_stated_prize
     init_competition(tmp_path / "p", write_data(tmp_path), Options(deadline=DEADLINE, solution=make_solution()))
     with pytest.raises(Invalid, match="The baseline is a constant"):
         await run_checks(load_project(tmp_path / "p"), None)
+
+
+@pytest.mark.parametrize(
+    ("labels", "sound", "spoiled"),
+    [
+        (Y, 3 * X / 2, np.where(np.arange(len(X)) % 100, X, 20)),
+        (1 * (Y > 0), expit(6 * X), np.where(np.arange(len(X)) % 100, expit(3 * X), Y <= 0)),
+    ],
+    ids=["huge errors", "certain mistakes"],
+)
+async def test_check_objects_to_a_baseline_whose_clipped_copy_would_win(tmp_path, labels, sound, spoiled):
+    """A wrong scale, as that of `sound`, is harmless, because the rule against luck cancels it."""
+    solution, metric = make_solution(y=labels), "log-loss" if labels.dtype.kind == "i" else "rmse"
+    folder, model = tmp_path / "p", solution.assign(y=sound)
+    options = Options(deadline=DEADLINE, solution=solution, metric=metric, prize="1 ETH", model=model)
+    draft = init_competition(folder, write_data(tmp_path), options)
+    assert (await run_checks(load_project(folder), None)).tried.repair_gain == 0
+
+    (folder / "initial.safetensors").write_bytes(convert_predictions(solution.assign(y=spoiled), get_template(draft)))
+    with pytest.raises(Refusal, match=r"only clips its most extreme predictions gains .* \[weak-baseline\]"):
+        await run_checks(load_project(folder), None)
 
 
 def test_finding_about_the_data_outlasts_a_new_baseline_and_new_ceilings(tmp_path):

@@ -414,7 +414,7 @@ def parse_board(project_id: ProjectId, content: bytes) -> Copies:
     rows = {
         row.account: replace(row, name="", uploads=_limit(row.uploads), uploaded_at=_limit(row.uploaded_at))
         for row in reversed(board.rows[:MAX_ROWS])
-        if abs(row.score) <= MAX_SCORE_MICRO
+        if max(abs(row.score), abs(row.rescaling_gain)) <= MAX_SCORE_MICRO
     }
     baseline = board.baseline if board.baseline and is_plausible(board.baseline) else None
     ranked = replace(board, baseline=baseline, split_rows=_limit(board.split_rows), rows=rank_board(rows.values()))

@@ -307,6 +307,9 @@ class PublicStanding:
     name: Annotated[str, Meta(description="The display name that the account signed, or empty.")] = ""
     members: Annotated[tuple[str, ...], Meta(description="The team members that the account signed.")] = ()
     value: Value = None
+    rescaling_gain: Annotated[
+        Score, Meta(description="What a shift and a scale would add to the score, if a rule against luck applies them.")
+    ] = 0
 
 
 @dataclass(frozen=True)

@@ -93,23 +93,25 @@ class Leaderboards:
             if keccak(file) != request.file_hash:
                 raise Invalid(Reason.BAD_SIGNATURE, "the file's keccak is not the signed file_hash")
             if repeated := self._boards.find_upload(*key):
-                score = repeated.score
+                score, rescaling_gain = repeated.score, self._boards.get_rescaling_gain(project_id, request.file_hash)
             else:
                 self._validate_limits(project_id, request.account, len(file))
                 self._quota.take(snapshot.name_quota(request.account, client))
                 with_threshold = self._boards.get_baseline(project_id, whole=True)
                 with self._seconds.time():
                     score = await asyncio.to_thread(split.score, file, with_threshold)
+                    rescaling_gain = await asyncio.to_thread(split.measure_rescaling, file, score, with_threshold)
                 is_shuffled = await asyncio.to_thread(looks_shuffled, split, file)
                 self._validate_limits(project_id, request.account, len(file))  # concurrent uploads passed the first
-            self._save(project_id, request, file, score)
+            self._save(project_id, request, file, score, rescaling_gain)
         await self.rows.update(snapshot, request.account)
         known, baseline = self.find_place(project_id, request.account), self._boards.get_baseline(project_id)
         best_score = max(score, known.best_score) if known else score
         place = self._boards.compute_place(project_id, request.account, best_score)
         left = self._count_uploads_left(project_id, request.account)
         steps = estimate_step(score, baseline), estimate_step(place.best_score, baseline)
-        return Placement(score, place.best_score, place.place, place.entrants, left, is_shuffled, baseline, *steps)
+        standing = place.best_score, place.place, place.entrants
+        return Placement(score, *standing, left, is_shuffled, baseline, *steps, rescaling_gain)
 
     async def _admit(self, snapshot: Snapshot, request: PredictionsRequest) -> None:
         project_id, digests = snapshot.project_id, self._context.digests
@@ -180,7 +182,9 @@ class Leaderboards:
         used = sum(one.time > since for one in self._boards.list_uploads(project_id, account))
         return max(0, self._settings.predictions_per_day - used)
 
-    def _save(self, project_id: ProjectId, request: PredictionsRequest, file: bytes, score: Micro) -> None:
+    def _save(
+        self, project_id: ProjectId, request: PredictionsRequest, file: bytes, score: Micro, rescaling_gain: int
+    ) -> None:
         """Store predictions as the account's latest, unless their file is still there, and link them to their entry."""
         account, file_hash, now = request.account, request.file_hash, self._context.now
         known = self._boards.find_upload(project_id, account, file_hash)
@@ -189,6 +193,7 @@ class Leaderboards:
             if not (known and known.signature):
                 upload = Upload(file_hash, score, known.time if known else now, request.signature)
                 self._boards.save_upload(project_id, account, upload)
+                self._boards.add_rescaling_gain(project_id, file_hash, rescaling_gain)
                 self._database.write_file(project_id, name_predictions(account, file_hash), file)
             if (entry := request.entry) and links < LINKS_PER_FILE:
                 self._boards.add_link(project_id, account, Link(entry.commitment, file_hash, entry.is_left), now)

@@ -3,15 +3,17 @@
 The command line, the website and the relayer share these sentences. Scores and gains are in millionths.
 """
 
+from collections.abc import Iterable
 from dataclasses import dataclass
-from typing import Final
+from operator import itemgetter
+from typing import Final, NamedTuple
 
 from zarathustra.core.competition import compute_payout
 from zarathustra.core.promotion import Scores
 from zarathustra.core.statistics.step_test import estimate_passing_share
 from zarathustra.core.types import Micro
 from zarathustra.formats.measures import Measure
-from zarathustra.relaying.responses import Baseline, Evidence, Ranking
+from zarathustra.relaying.responses import Baseline
 from zarathustra.starter_kit.prize import ANY_GAIN, Prize
 
 ONLY_AN_ESTIMATE: Final = "This is an estimate, because other rows decide the prize."
@@ -20,37 +22,60 @@ RESCALING: Final = "Only the gain that remains after both models are rescaled on
 
 @dataclass(frozen=True)
 class PayEstimate:
-    """An entry's gain over the baseline on the public rows, and the gain that a win needs. `str` explains both."""
+    """An entry's gain over the baseline on the public rows, and the gain that a win needs. `str` explains both.
+
+    `rescaled_gain` is the part of `gain` that remains once a rule against luck has rescaled both models.
+    """
 
     prize: Prize
     gain: int
+    rescaled_gain: int
     needed: int
 
     @property
     def is_enough(self) -> bool:
-        return self.gain >= self.needed
+        return self.rescaled_gain >= self.needed
 
     @property
     def amount(self) -> int:
         """The prize if the entry is the best one and this gain holds on the hidden rows, or 0 if it is too small."""
-        return _compute_amount(self.prize, self.gain - _estimate_deduction(self.prize)) if self.is_enough else 0
+        paid_gain = self.rescaled_gain if self.prize.measure.is_rescaled else self.gain  # the step test pays all of it
+        return _compute_amount(self.prize, paid_gain - _estimate_deduction(self.prize)) if self.is_enough else 0
 
     def __str__(self) -> str:
         prize = self.prize
         if not prize.total:
             return ""
-        found = f"On the public rows, it {_compare_with_baseline(prize, self.gain)}. {_state_need(prize, self.needed)}"
+        found = f"On the public rows, it {_compare_with_baseline(prize, self.gain)}"
+        if self.gain > max(self.rescaled_gain, 0):
+            remains = f"only {prize.format_gain(self.rescaled_gain)}" if self.rescaled_gain > 0 else "nothing of that"
+            found += f", but {remains} remains after both models are rescaled"
+        found += f". {_state_need(prize, self.needed)}"
         if not self.is_enough:
             chance = "would probably not" if prize.measure.has_step_test and self.gain > 0 else "would not"
             return f"{found} With this score it {chance} be paid. {ONLY_AN_ESTIMATE}"
-        limit = "at most " if prize.measure.is_rescaled else "about "
-        amount = limit + prize.format_rounded(self.amount)
-        return f"{found} If this gain holds and no entry does better, it wins {amount}. {ONLY_AN_ESTIMATE}"
+        amount = prize.format_rounded(self.amount)
+        return f"{found} If this gain holds and no entry does better, it wins about {amount}. {ONLY_AN_ESTIMATE}"
 
 
-def estimate_pay(prize: Prize, score: int, baseline: Baseline, entries: int | None) -> PayEstimate:
-    """Estimate an entry's pay from its public score. `entries` is the market's count, or None if it has none."""
-    return PayEstimate(prize, score - baseline.score, estimate_needed_gain(prize, baseline.score, entries))
+class ScoredEntry(NamedTuple):
+    """A row of a final ranking: its test score, whether others vouch for that, and its certified gain if known."""
+
+    score: int | None
+    is_checked: bool
+    certified: int | None
+
+
+def estimate_pay(
+    prize: Prize, score: int, baseline: Baseline, entries: int | None, *, rescaling_gain: int = 0
+) -> PayEstimate:
+    """Estimate an entry's pay from its public score, and from the `rescaling_gain` that the leaderboard gives for it.
+
+    `entries` is the market's count, or None if it has none.
+    """
+    gain = score - baseline.score
+    rescaled_gain = min(gain, gain + rescaling_gain - baseline.rescaling_gain)
+    return PayEstimate(prize, gain, rescaled_gain, estimate_needed_gain(prize, baseline.score, entries))
 
 
 def estimate_needed_gain(prize: Prize, baseline_score: int, entries: int | None) -> int:
@@ -104,20 +129,18 @@ def explain_pay(
     return f"{found}. Once it is claimed and verified, it wins {amount}, unless a better entry does."
 
 
-def explain_no_winner(prize: Prize, *, best_gain: int | None, best_certified: int | None) -> str:
-    """Say why a finished competition paid nobody, from the best entry's gains as in `explain_pay`."""
-    if best_gain is None:
-        return "Nobody won, because no entry was scored on the test set."
-    reason = explain_pay(prize, gain=best_gain, certified=best_certified, winning_gain=None, is_over=True)
+def explain_no_winner(prize: Prize, baseline_score: int, entries: Iterable[ScoredEntry]) -> str:
+    """Say why a finished competition paid nobody. Returns "" if only entrants vouch for its scores.
+
+    An entry that could have won explains more than one with a better score that failed a rule against luck.
+    """
+    checked = [(score, certified) for score, is_checked, certified in entries if is_checked and score is not None]
+    if not checked:
+        return ""
+    could_have_won = [(score, certified) for score, certified in checked if (certified or 0) >= prize.min_gain]
+    score, certified = max(could_have_won or checked, key=itemgetter(0))
+    reason = explain_pay(prize, gain=score - baseline_score, certified=certified, winning_gain=None, is_over=True)
     return f"Nobody won. The best entry{reason.removeprefix('It')}" if reason else ""
-
-
-def explain_unpaid_ranking(prize: Prize, ranking: Ranking) -> str:
-    """Like `explain_no_winner`, for a relayer's ranking. Returns "" if only entrants vouch for its scores."""
-    for row in ranking.rows:
-        if row.score is not None and row.evidence in (Evidence.VERIFIED, Evidence.CHECKED):
-            return explain_no_winner(prize, best_gain=row.score - ranking.baseline_score, best_certified=row.gain)
-    return ""
 
 
 def describe_luck_obstacle(prize: Prize, scores: Scores) -> str:

@@ -25,6 +25,6 @@ def estimate_step(score: int, baseline: Baseline | None) -> int:
 
 def is_plausible(baseline: Baseline) -> bool:
     return (
-        max(abs(baseline.score), abs(baseline.threshold or 0)) <= MAX_SCORE_MICRO
+        max(abs(baseline.score), abs(baseline.threshold or 0), abs(baseline.rescaling_gain)) <= MAX_SCORE_MICRO
         and 0 < baseline.step <= MAX_SCORE_MICRO
     )

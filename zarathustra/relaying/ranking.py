@@ -97,6 +97,6 @@ def assign_places(keys: Sequence[object]) -> list[int]:
 
 
 def _rank_credibility(result: Result) -> tuple[bool, bool, int, int, bool]:
-    is_trusted = result.evidence in (Evidence.VERIFIED, Evidence.CHECKED)
+    is_trusted = result.evidence.is_checked
     paid_gain = max(result.gain or 0, 0)  # a rule against luck can prefer the entry with the lower score
     return is_trusted, result.score is not None, paid_gain, result.score or 0, result.evidence is Evidence.VERIFIED

@@ -167,11 +167,13 @@ class Baseline:
     """The baseline's rounded score on the public rows, and its rounding step. The owner sends both with the labels.
 
     `threshold` is its exact score plus the competition's margin, if there is one. It is secret until the release.
+    `rescaling_gain` is what a shift and a scale would add to its score. It is 0 without a rule against luck.
     """
 
     score: Micro
     step: int
     threshold: Micro | None = None
+    rescaling_gain: int = 0
 
 
 @dataclass(frozen=True)
@@ -187,6 +189,7 @@ class Placement:
     baseline: Baseline | None = None
     step: int = 0  # for printing `score`; see `estimate_step`
     best_step: int = 0  # the same for `best_score`
+    rescaling_gain: int = 0  # as in `Baseline`, but only for a score that beats the baseline's
 
 
 @dataclass(frozen=True)
@@ -201,6 +204,7 @@ class BoardRow:
     uploaded_at: int
     file_hash: bytes
     signature: EcdsaSignature
+    rescaling_gain: int = 0  # as in `Placement`
 
 
 @dataclass(frozen=True)
@@ -257,6 +261,11 @@ class Evidence(StrEnum):
     CHECKED = "checked"  # the relayer
     SELF_REPORTED = "self_reported"
     NONE = "none"  # the entrant has not reported a score
+
+    @property
+    def is_checked(self) -> bool:
+        """Whether somebody other than the entrant vouches for the score."""
+        return self in (Evidence.VERIFIED, Evidence.CHECKED)
 
 
 @dataclass(frozen=True)

@@ -98,8 +98,7 @@ class Comparison:
 
 def compare_rows(rule: LuckRule, baseline: PredictedRows, entry: PredictedRows) -> Comparison:
     """Compare two models' outputs on the same rows."""
-    rescale = _rescale_logits if rule.has_classes else _rescale_numbers
-    old, new = rescale(baseline), rescale(entry)
+    old, new = _rescale(rule, baseline), _rescale(rule, entry)
     step = new.outputs - old.outputs
     if rule.has_classes:
         probabilities = elementwise.exp(old.outputs)
@@ -113,6 +112,11 @@ def compare_rows(rule: LuckRule, baseline: PredictedRows, entry: PredictedRows) 
         paired=_test_gain(baseline, old.losses - new.losses, np.zeros_like(expected)),
         rescaled_share=_compute_share(rule, baseline, old, new),
     )
+
+
+def compute_rescaling_share(rule: LuckRule, rows: PredictedRows) -> float:
+    """Return the share of a model's loss that rescaling removes."""
+    return _compute_share(rule, rows, _fit_unchanged(rule, rows), _rescale(rule, rows))
 
 
 def _test_gain(rows: PredictedRows, terms: Vector, expected: Vector) -> float:
@@ -137,14 +141,20 @@ def _standardize(totals: Vector, min_variances: Vector) -> float:
 
 
 def _compute_share(rule: LuckRule, baseline: PredictedRows, old: _Fit, new: _Fit) -> float:
-    """Return the difference of the rescaled models' scores, as a share of the baseline's score as it is."""
-    if rule.has_classes:
-        original = _fit_classes(baseline, _list_log_probabilities(baseline))
-    else:
-        original = _fit_numbers(baseline, baseline.outputs[:, 0])
-    scores = [baseline.average(fit.losses) for fit in (original, old, new)]
+    """Return the difference of two fits' scores, as a share of the baseline's score as it is."""
+    scores = [baseline.average(fit.losses) for fit in (_fit_unchanged(rule, baseline), old, new)]
     whole, before, after = scores if rule.has_classes else map(sqrt, scores)
     return (before - after) / whole if whole > 0 else 0.0
+
+
+def _fit_unchanged(rule: LuckRule, rows: PredictedRows) -> _Fit:
+    if rule.has_classes:
+        return _fit_classes(rows, _list_log_probabilities(rows))
+    return _fit_numbers(rows, rows.outputs[:, 0])
+
+
+def _rescale(rule: LuckRule, rows: PredictedRows) -> _Fit:
+    return _rescale_logits(rows) if rule.has_classes else _rescale_numbers(rows)
 
 
 def _rescale_numbers(rows: PredictedRows) -> _Fit:

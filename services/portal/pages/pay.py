@@ -1,13 +1,12 @@
 """What a competition's entries would earn, and why they were or were not paid, in the command line's sentences."""
 
-from collections.abc import Sequence
 from dataclasses import dataclass, replace
 
 from sqlalchemy.ext.asyncio import AsyncConnection
 
 from services.portal.projection.prizes import build_prize, describe_prize
 from services.portal.projection.reads.standings import list_standings
-from services.portal.schemas import Competition, Ending, Project, ScoreSource, Standing
+from services.portal.schemas import Competition, Ending, Project, PublicStanding, ScoreSource, Standing
 from zarathustra.chain.contract_releases import Release
 from zarathustra.core.competition import Phase
 from zarathustra.relaying import pay
@@ -35,8 +34,10 @@ class Pay:
             return None
         return int(float(f"{pay.estimate_needed_gain(self.prize, self.prize.baseline, self.entries):.2g}"))
 
-    def estimate(self, score: int, baseline: Baseline) -> pay.PayEstimate:
-        return pay.estimate_pay(self.prize, score, baseline, self.entries)
+    def estimate(self, row: PublicStanding, baseline: Baseline) -> pay.PayEstimate | None:
+        if row.score is None:
+            return None
+        return pay.estimate_pay(self.prize, row.score, baseline, self.entries, rescaling_gain=row.rescaling_gain)
 
     def describe_needed_gain(self, baseline: Baseline) -> str:
         text = pay.describe_needed_gain(self.prize, baseline, self.entries)
@@ -47,35 +48,26 @@ class Pay:
 
     def explain(self, row: Standing) -> str:
         """Say why an entrant's best entry was or was not paid; empty unless somebody else has checked its score."""
-        if (gain := self._find_gain(row)) is None:
+        baseline = self.competition.baseline_test_score
+        if row.score is None or baseline is None or not _is_checked(row):
             return ""
         winner = self.competition.winner
         return pay.explain_pay(
             self.prize,
-            gain=gain,
+            gain=row.score - baseline,
             certified=row.certified_gain,
             winning_gain=winner.gain_lower_bound if winner else None,
             is_over=self._is_over,
             is_winner=row.is_winner,
         )
 
-    def explain_no_winner(self, rows: Sequence[Standing]) -> str:
-        """Say why nobody won, from the best of the final ranking's `rows`; empty if none has a checked score."""
-        checked = [row for row in rows if self._find_gain(row) is not None]
-        if not checked:
-            return ""
-        best = checked[0]
-        return pay.explain_no_winner(self.prize, best_gain=self._find_gain(best), best_certified=best.certified_gain)
-
     @property
     def _is_over(self) -> bool:
         return Phase[self.competition.phase].is_over
 
-    def _find_gain(self, row: Standing) -> int | None:
-        baseline = self.competition.baseline_test_score
-        if row.score is None or baseline is None or row.source is ScoreSource.ENTRANT:
-            return None
-        return row.score - baseline
+
+def _is_checked(row: Standing) -> bool:
+    return row.source is not ScoreSource.ENTRANT
 
 
 def find_pay(project: Project, release: Release | None = None) -> Pay | None:
@@ -101,5 +93,9 @@ async def add_reason_for_no_winner(connection: AsyncConnection, project: Project
     """Return a competition without a true claim with an `obstacle` that says what its best entry lacked."""
     if (rule := find_pay(project)) is None or rule.competition.ending is not Ending.NO_TRUE_CLAIM:
         return project
-    reason = rule.explain_no_winner(await list_standings(connection, project))
+    if (baseline := rule.competition.baseline_test_score) is None:
+        return project
+    rows = await list_standings(connection, project)
+    entries = (pay.ScoredEntry(row.score, _is_checked(row), row.certified_gain) for row in rows)
+    reason = pay.explain_no_winner(rule.prize, baseline, entries)
     return replace(project, obstacle=reason.removesuffix(".") or project.obstacle)

@@ -6,16 +6,13 @@ counts only for an entrant who has none on chain, or only a bound.
 
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
-from typing import Final
 
 from services.portal.schemas import Claim, PublicStanding, ScoreSource, Standing, Submission
 from zarathustra.chain.deployments.addresses import format_address
 from zarathustra.core.competition import ClaimStatus
 from zarathustra.core.types import Address, Micro
 from zarathustra.relaying.ranking import Result, rank_results
-from zarathustra.relaying.responses import BoardRow, Evidence, RankingRow
-
-CHECKED: Final = (Evidence.VERIFIED, Evidence.CHECKED)
+from zarathustra.relaying.responses import BoardRow, RankingRow
 
 
 @dataclass(frozen=True)
@@ -41,7 +38,12 @@ def build_public_standings(board: Sequence[BoardRow], models: Mapping[str, int])
     """Return the public leaderboard, followed by the entrants who have no score on it."""
     scored = {format_address(row.account): row for row in board}
     return [
-        *(PublicStanding(name, row.place, row.score, row.uploads, models.get(name, 0)) for name, row in scored.items()),
+        *(
+            PublicStanding(
+                name, row.place, row.score, row.uploads, models.get(name, 0), rescaling_gain=row.rescaling_gain
+            )
+            for name, row in scored.items()
+        ),
         *(PublicStanding(name, None, None, 0, count) for name, count in models.items() if name not in scored),
     ]
 
@@ -80,8 +82,8 @@ def _choose_reports(reports: Iterable[RankingRow]) -> dict[str, Standing]:
         Standing(
             format_address(row.account),
             score=row.score,
-            source=ScoreSource.RELAYER if row.evidence in CHECKED else ScoreSource.ENTRANT,
-            certified_gain=row.gain if row.evidence in CHECKED else None,
+            source=ScoreSource.RELAYER if row.evidence.is_checked else ScoreSource.ENTRANT,
+            certified_gain=row.gain if row.evidence.is_checked else None,
         )
         for row in reports
         if row.score is not None

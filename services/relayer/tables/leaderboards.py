@@ -1,10 +1,12 @@
-"""The tables `uploads`, `links`, `board`, `baselines` and `thresholds`."""
+"""The tables `uploads`, `links`, `board`, `baselines`, `thresholds` and `rescalings`."""
 
-from typing import NamedTuple
+from typing import Final, NamedTuple
 
 from services.relayer.database import Queries
 from zarathustra.core.types import Address, EcdsaSignature, Micro, ProjectId
 from zarathustra.relaying.responses import Baseline, BoardPlace, BoardRow
+
+BASELINE_FILE: Final = b""  # stands for a hash in `rescalings`, because the relayer never gets the baseline's file
 
 
 class Upload(NamedTuple):
@@ -61,7 +63,8 @@ class LeaderboardTables(Queries):
 
     def list_rows(self, project_id: ProjectId) -> list[BoardRow]:
         """Return a leaderboard's rows, without places and names."""
-        query = "SELECT account, score, time, file_hash, signature FROM board WHERE project = ?"
+        query = """SELECT account, score, time, file_hash, signature, coalesce(gain, 0)
+            FROM board LEFT JOIN rescalings USING (project, file_hash) WHERE project = ?"""
         rows, uploads = self._database.read(query, project_id), self.count_uploads(project_id)
         return [BoardRow(0, account, "", score, uploads.get(account, 0), *rest) for account, score, *rest in rows]
 
@@ -86,6 +89,14 @@ class LeaderboardTables(Queries):
         self._database.write(
             "INSERT OR IGNORE INTO baselines VALUES (?, ?, ?)", project_id, baseline.score, baseline.step
         )
+        self.add_rescaling_gain(project_id, BASELINE_FILE, baseline.rescaling_gain)
+
+    def add_rescaling_gain(self, project_id: ProjectId, file_hash: bytes, gain: int) -> None:
+        self._database.write("INSERT OR IGNORE INTO rescalings VALUES (?, ?, ?)", project_id, file_hash, gain)
+
+    def get_rescaling_gain(self, project_id: ProjectId, file_hash: bytes) -> int:
+        query = "SELECT gain FROM rescalings WHERE project = ? AND file_hash = ?"
+        return self._database.read_value(query, project_id, file_hash) or 0
 
     def add_threshold(self, project_id: ProjectId, threshold: Micro | None) -> None:
         self._database.write("INSERT OR IGNORE INTO thresholds VALUES (?, ?)", project_id, threshold)
@@ -94,4 +105,7 @@ class LeaderboardTables(Queries):
         """Return the baseline's score and step. Only the `whole` one has the secret threshold."""
         row = self._database.read_row("SELECT score, step FROM baselines WHERE project = ?", project_id)
         threshold = self._database.read_value("SELECT score FROM thresholds WHERE project = ?", project_id)
-        return None if row is None else Baseline(row["score"], row["step"], threshold if whole else None)
+        if row is None:
+            return None
+        rescaling_gain = self.get_rescaling_gain(project_id, BASELINE_FILE)
+        return Baseline(row["score"], row["step"], threshold if whole else None, rescaling_gain)

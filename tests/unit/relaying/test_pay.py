@@ -9,15 +9,15 @@ from zarathustra.core.outcomes import Code
 from zarathustra.core.promotion import Scores
 from zarathustra.formats.measures import Measure
 from zarathustra.relaying.pay import (
+    ScoredEntry,
     describe_luck_obstacle,
     describe_needed_gain,
     describe_rounding,
     estimate_pay,
     explain_no_winner,
     explain_pay,
-    explain_unpaid_ranking,
 )
-from zarathustra.relaying.responses import Baseline, Evidence, Ranking, RankingRow
+from zarathustra.relaying.responses import Baseline
 from zarathustra.starter_kit.prize import Prize
 
 RMSE = Measure("regression", "rmse", "", 0, 1, name="RMSE", factor=-1_000, test_rows=1_500, is_plain_gain=True)
@@ -46,7 +46,7 @@ def test_estimate_gives_the_public_gain_the_need_and_the_prize():
         (STEP, 90_000, 20, 100, "about 1 ETH"),
         (MARGIN, 6_999, 20, 0, "A win needs a gain of 7. With this score it would not be paid"),
         (MARGIN, 7_000, 20, 57, "about 0.57 ETH"),
-        (RESCALED, 7_000, 20, 57, "counts. If this gain holds and no entry does better, it wins at most 0.57 ETH"),
+        (RESCALED, 7_000, 20, 57, "counts. If this gain holds and no entry does better, it wins about 0.57 ETH"),
         (PROVEN, 11_000, 20, 0, "a gain of about 12, including a margin for luck"),
         (PROVEN, 15_000, 20, 10, "about 0.1 ETH"),
     ],
@@ -92,10 +92,9 @@ def test_entry_that_can_still_win_is_not_told_that_it_has_lost():
 
 
 def test_competition_without_a_winner_names_the_best_entrys_obstacle():
-    assert explain_no_winner(MARGIN, best_gain=4_200, best_certified=None).startswith(
+    assert explain_no_winner(MARGIN, -400_000, [ScoredEntry(-395_800, True, None)]).startswith(
         "Nobody won. The best entry scored better than the baseline by 4.2 in RMSE, but a win needs 7"
     )
-    assert "no entry was scored" in explain_no_winner(MARGIN, best_gain=None, best_certified=None)
 
 
 @pytest.mark.parametrize(
@@ -125,9 +124,29 @@ def test_prize_names_its_rule_and_promises_no_score_that_is_sure_to_win():
 
 
 def test_ranking_without_a_winner_is_explained_by_its_best_checked_entry():
-    boast = RankingRow(1, bytes(20), "", -1, Evidence.SELF_REPORTED, False, None, None)
-    lucky = replace(boast, place=2, score=-399_000, evidence=Evidence.CHECKED, gain=0)
-    assert explain_unpaid_ranking(STEP, Ranking(-400_000, True, (boast,))) == ""
-    reason = explain_unpaid_ranking(STEP, Ranking(-400_000, True, (boast, lucky)))
-    assert reason.startswith("Nobody won. The best entry scored better than the baseline by 1 in RMSE")
+    boast, lucky = ScoredEntry(-1, False, None), ScoredEntry(-391_000, True, 0)
+    assert explain_no_winner(STEP, -400_000, [boast, ScoredEntry(None, True, None)]) == ""
+    reason = explain_no_winner(STEP, -400_000, [boast, lucky])
+    assert reason.startswith("Nobody won. The best entry scored better than the baseline by 9 in RMSE")
     assert "test against luck" in reason
+    unclaimed = ScoredEntry(-392_000, True, 8_000)
+    assert "could have won 0.58 ETH" in explain_no_winner(STEP, -400_000, [boast, lucky, unclaimed])
+
+
+@pytest.mark.parametrize(
+    ("prize", "gain", "rescaling_gain", "percent", "words"),
+    [
+        (STEP, 30_000, 0, 0, "by 30 in RMSE, but nothing of that remains after both models are rescaled."),
+        (STEP, 34_000, 0, 0, "but only 4 remains after both models are rescaled."),
+        (STEP, 40_000, 0, 90, "but only 10 remains"),
+        (STEP, 8_000, 30_000, 58, "by 8 in RMSE. A win"),  # it has the baseline's error in level
+        (STEP, 1_000, 90_000, 0, "by 1 in RMSE. A win"),
+        (RESCALED, 36_000, 0, 0, "but only 6 remains"),
+        (RESCALED, 40_000, 0, 60, "it wins about 0.6 ETH"),
+    ],
+)
+def test_estimate_against_a_badly_scaled_baseline_rescales_both_models(prize, gain, rescaling_gain, percent, words):
+    baseline = replace(PUBLIC, rescaling_gain=30_000)
+    estimate = estimate_pay(prize, baseline.score + gain, baseline, 20, rescaling_gain=rescaling_gain)
+    assert estimate.amount == percent * ETH.unit // 100
+    assert words in str(estimate)

@@ -64,6 +64,21 @@ def test_gain_that_passes_the_step_test_is_readable_but_a_distorted_file_is_roun
     assert split.score(distorted, baseline) == plain.score(distorted)
 
 
+@pytest.mark.parametrize("metric", ["rmse", "cross_entropy"])
+def test_rescaled_public_scores_show_that_repairing_the_baselines_scale_gains_nothing(metric):
+    split = load(metric, format="evaluator/14", gain="plain", luck_rule="step_test", holdout=MANY_ROWS)
+    outputs = OUTPUTS + np.random.default_rng(0).normal(size=OUTPUTS.shape)
+    baseline = split.score_baseline(encode_predictions(6 * outputs + 2))
+    repaired, worse = encode_predictions(outputs), encode_predictions(9 * outputs + 3)
+    score = split.score(repaired, baseline)
+
+    assert score - baseline.score > 20 * baseline.step
+    rescaled = score + split.measure_rescaling(repaired, score, baseline)
+    assert rescaled == pytest.approx(baseline.score + baseline.rescaling_gain, abs=2 * baseline.step)
+    assert split.measure_rescaling(worse, split.score(worse, baseline), baseline) == 0
+    assert load(metric).score_baseline(worse).rescaling_gain == 0
+
+
 def test_gain_of_the_margin_shows_as_one_step_and_a_smaller_one_does_not():
     split = load()
     baseline = split.score_baseline(encode_predictions(OUTPUTS), 100)

@@ -17,7 +17,7 @@ from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Address, Micro, ProjectId
 from zarathustra.formats.measures import Measure, format_number
 from zarathustra.relaying.client import RelayerClient
-from zarathustra.relaying.pay import explain_unpaid_ranking
+from zarathustra.relaying.pay import ScoredEntry, explain_no_winner
 from zarathustra.relaying.precision import estimate_step
 from zarathustra.relaying.public_split import build_public_split
 from zarathustra.relaying.ranking import Result, rank_board, rank_results
@@ -213,7 +213,8 @@ async def fetch_leaderboards(reader: Reader, project_id: ProjectId) -> Leaderboa
     if terms.winner:
         rule = f"The winner got {terms.winner.amount}."
     elif ranking is not None and competition.phase is Phase.NO_WINNER:
-        rule = explain_unpaid_ranking(terms.prize, ranking)
+        entries = (ScoredEntry(row.score, row.evidence.is_checked, row.gain) for row in ranking.rows)
+        rule = explain_no_winner(terms.prize, ranking.baseline_score, entries)
     host_grades = bool(terms.metadata and terms.metadata.host_grades) and not terms.project.max_reward
     return Leaderboards(terms.measure, board, ranking, rule, teams, competition.is_by_invitation, host_grades)
 

@@ -55,7 +55,8 @@ class PrizeTerms:
         if placement is None or placement.baseline is None:
             return ""
         entries = self.competition.details.entries if self.counts_entries else None
-        return str(estimate_pay(self.prize, placement.score, placement.baseline, entries))
+        score, rescaling_gain = placement.score, placement.rescaling_gain
+        return str(estimate_pay(self.prize, score, placement.baseline, entries, rescaling_gain=rescaling_gain))
 
 
 def add_baseline(prize: Prize, metadata: Metadata | None, measured: Micro | None) -> Prize:

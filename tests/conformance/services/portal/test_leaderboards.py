@@ -197,6 +197,9 @@ async def test_entrant_sees_an_estimate_before_the_deadline_and_the_reason_after
         assert "rounded to steps of 0.001" in board
         assert "it wins about 1.2 ETH" in await look(ENTRIES, "If this gain holds")
         assert "0.4929" not in await look("/projects/1", "Gain to win")  # the score to beat on the hidden rows
+        scene.relayer.responses[BOARD] = Board(1_024, False, rows, Baseline(-520_000, 1_000, rescaling_gain=8_000))
+        assert re.search(r"\+0\.010 \+0\.002 rescaled none", await look(PAGE, "both are rescaled first"))
+        await look(ENTRIES, "but only 0.002 remains after both models are rescaled")
 
         published = len(scene.chain.records)
         scene.release()

@@ -147,7 +147,7 @@ def _describe_outcome(one: Submission, project: Project, metric: Metric) -> str:
 def _describe_claim_verdict(submission: Submission, claim: Claim, project: Project) -> str:
     bound, metric = submission.gain_lower_bound, find_metric(project)
     if bound is None:
-        return f"Claim {claim.number} ended without a score."
+        return "The verification ended without a score."
     if bound >= claim.gain:
         scores = f"from {metric.value(submission.champion_score)} to {metric.value(submission.challenger_score)}"
         prize = (
@@ -157,5 +157,6 @@ def _describe_claim_verdict(submission: Submission, claim: Claim, project: Proje
     claimed, proven = metric.gain(claim.gain), metric.gain(bound)
     if claimed == proven:  # one millionth decides whether a claim is true
         claimed, proven = (f"{abs(metric.factor) * gain / ONE:,.12g}" for gain in (claim.gain, bound))
-    opening = f"The entrant claimed a gain of at least {claimed} in {metric.name}"
+    source = "The entrant claimed" if claim.payer is None else "The entry was put forward with"
+    opening = f"{source} a gain of at least {claimed} in {metric.name}"
     return f"{opening}, but the test set proves {f'only {proven}' if bound > 0 else 'no gain'}."

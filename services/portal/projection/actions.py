@@ -349,7 +349,7 @@ def is_relayers_job(action: Action) -> bool:
 def build_withdrawal(token: str, unit: Token | None, credit: str) -> Action:
     option = f" --token {token}" if bytes.fromhex(token[2:]) != ZERO_ADDRESS else ""
     text, command = (
-        "Winnings, returned bonds and escrow stay in the contract until you withdraw them.",
+        "Winnings and refunds stay in the contract until you withdraw them.",
         f"zarathustra account withdraw{option}",
     )
     return Action(ActionKind.WITHDRAW, text, command, token, unit, amount=credit)

@@ -88,8 +88,12 @@ async function seal(wallet, project, model, drawn, options) {
 }
 
 // Return the stated price. Refuse one that no model can earn, because that would only cost the fee.
-function parsePrice({ currency, maxReward, largestReward }, { price = "", bestReward = maxReward }) {
-  const stated = currency.parse(price);
+// Without a price, the remainder of a pool would buy any model, however small that remainder is.
+function parsePrice({ currency, maxReward, largestReward }, { price, bestReward = maxReward }) {
+  if (price?.trim() === "" && largestReward < BigInt(maxReward)) {
+    throw new Error(`The pool has only ${currency.format(largestReward)} left, which may be less than your model is worth. Name your price.`);
+  }
+  const stated = currency.parse(price ?? "");
   const most = BigInt(bestReward) < largestReward ? BigInt(bestReward) : largestReward; // the page may be out of date
   if (stated <= most) return stated;
   throw new Error(`Even a perfect model earns at most ${currency.format(most)} now, which is below your price. Lower the price.`);

@@ -45,7 +45,7 @@ export async function fetchWalletsInForce(wallet, relayers, { id, market }) {
 export function describeWalletsInForce({ wallets, isComplete }) {
   const listed = wallets.join(" or ");
   if (isComplete) return listed && `A prize for any of your entries goes to ${listed}.`;
-  return listed && `A prize goes to ${listed}, unless a relayer that is down has another wallet of yours.`;
+  return listed && `A prize goes to ${listed}, unless a scoring server that is down has another wallet of yours.`;
 }
 
 // Return the wallet that an entry names, or undefined to keep the one in force. Ask before the `named` one replaces it.
@@ -87,7 +87,7 @@ export async function preparePayee(wallet, relayers, project, payee, added) {
     const results = await Promise.allSettled(relayers.map((relayer) => replacePayee(relayer, project, payee)));
     const error = results.find(({ reason }) => reason)?.reason;
     if (error || relayers[0].isAnyMissing) {
-      const why = error ? explain(error) : "A relayer is down or too old.";
+      const why = error ? explain(error) : "A scoring server is down or too old.";
       throw new Error(`Your entry is stored, but its prize may still go to your earlier address. ${why} Submit it again later.`);
     }
     storage.setItem(key, payee);

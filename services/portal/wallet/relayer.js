@@ -32,7 +32,7 @@ const TIMEOUT_MS = 30_000;
 
 export class Relayer {
   static async connect(session, url) {
-    session.dialog.say("Asking the relayer…");
+    session.dialog.say("Asking the server…");
     const relayer = Object.assign(new Relayer(), session, { listedUrl: url, url: url.replace(/\/+$/, "") });
     const { address, formats, deadline_margin_seconds: deadlineMargin } = await relayer.request("relayer");
     if (!formats?.includes(REQUIRED_FORMAT)) {
@@ -100,7 +100,7 @@ export class Relayer {
       this.dialog.throwIfClosed();
     }
     const alternative = this.wallet.hasOwnKey ? "" : ", or pay the network fee yourself";
-    throw new Error(`The relayer has not recorded it yet. Try again later${alternative}.`);
+    throw new Error(`The server has not recorded it yet. Try again later${alternative}.`);
   }
 
   sendPrizeTo(project, to) {
@@ -159,7 +159,7 @@ export async function withdrawForFree(session, options) {
   const credit = await fetchCredit();
   if (!credit) throw new Error("There is nothing left to withdraw.");
   const amount = project.currency.format(credit);
-  const details = { text: `A relayer sends ${amount}, and pays the network fee.`, value: wallet.hasOwnKey ? "" : wallet.account, button: "Withdraw" };
+  const details = { text: `A server sends ${amount}, and pays the network fee.`, value: wallet.hasOwnKey ? "" : wallet.account, button: "Withdraw" };
   const to = await dialog.askForText("Send to", details, parseRecipient);
   const [isSent, errors] = [async () => (await fetchCredit()) < credit, []];
   const request = async (url) => {
@@ -168,7 +168,7 @@ export async function withdrawForFree(session, options) {
     await relayer.waitFor(async () => {
       if (await isSent()) return true;
       const status = await relayer.fetchStatus(project);
-      if (status.withdrawal === "failed") throw new Error(`The relayer could not send it: ${status.withdrawal_detail}`);
+      if (status.withdrawal === "failed") throw new Error(`The server could not send it: ${status.withdrawal_detail}`);
     });
   };
   for (const url of new Set([options.relayer, ...wallet.relayerUrls].map((one) => one.replace(/\/+$/, "")))) {

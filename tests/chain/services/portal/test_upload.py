@@ -29,10 +29,10 @@ from tests.kit.waiting import until, within
 from tests.kit.wording import find_jargon, find_model_words
 from zarathustra.chain.contract_releases import FOURTH, NEWEST
 from zarathustra.core import digests
-from zarathustra.core.types import Address
+from zarathustra.core.types import Address, Micro
 from zarathustra.formats.release_key import find_private_key
 from zarathustra.kinds.predictions.entries import convert_predictions
-from zarathustra.relaying.responses import Entry, EntryState
+from zarathustra.relaying.responses import Baseline, Entry, EntryState
 from zarathustra.sdk.competitions.host.invitations import invite
 from zarathustra.sdk.projects.terms import parse_terms
 from zarathustra.signing.account_secret import derive_salt, parse_secret
@@ -126,10 +126,13 @@ async def test_visitor_drops_a_file_sees_its_place_and_is_paid_without_coming_ba
         for tab in ("", f"/entries/0x{account.hex()}", f"/submissions/{winner}", "/leaderboard"):
             await visitor.open(f"/projects/1{tab}")
             await visitor.sees(f"The prize was sent to the wallet 0x{WALLET.hex()}")
-            assert "submissions" in tab or find_jargon(await visitor.tab.inner_text("main")) == [], tab
+            assert find_jargon(await visitor.tab.inner_text("main")) == [], tab
         await visitor.inspect("Ada O'Neil")
         transaction = await visitor.tab.locator(".payment code").last.text_content()
         assert WALLET.hex() in str((await market.rpc.call("eth_getTransactionReceipt", transaction))["logs"])
+        await visitor.open(f"/projects/1/submissions/{winner}")
+        await visitor.tab.get_by_text("How this result was verified").click()
+        await visitor.inspect(f"zarathustra verify 1 {winner}")
         await visitor.open("/projects/1/rules")
         assert not re.search("costs only gas|zarathustra submission", await visitor.tab.text_content("#winning"))
 
@@ -145,6 +148,8 @@ async def test_form_shows_the_wallet_that_another_browser_has_named_and_keeps_it
 
     async with open_upload_scene(market, anvil.url, tmp_path, draft, PRIZE_TERMS, 390) as scene:
         visitor, tab, wallet = scene.visitor, scene.visitor.tab, f"0x{WALLET.hex()}"
+        baseline = Baseline(Micro(-1_000_000), 1_000, rescaling_gain=5_000)
+        await scene.relayers[0].client.put_labels(1, draft.leaderboard_labels, baseline)
         await visitor.open("/projects/1/enter")
         assert "'47,135' has two meanings" in await scene.submit(solution.assign(price="47,135").to_csv(index=False))
         refusal = await scene.submit(write(1.1), name="<Ada>", payee=earlier)
@@ -153,10 +158,17 @@ async def test_form_shows_the_wallet_that_another_browser_has_named_and_keeps_it
         assert [one.list_stored_models() for one in scene.relayers] == [[], []]
         await tab.clear_console_messages()
         workbook = tmp_path / "predictions.xlsx"
-        solution.assign(price=(solution.price * 1.1).map("${:,}".format)).to_excel(workbook, index=False)
+        dollars = (solution.price * 1.1).map("${:,}".format)
+        french = (solution.price * 1.1).map("{:,}".format).str.replace(",", " ").str.replace(".", ",")
+        solution.assign(price=dollars).to_excel(workbook, index=False)
         await tab.set_input_files("#upload [name=predictions]", workbook)
         score = re.search(r"This entry: RMSE (\S+)", await submit_form(tab, name="Ada"))[1]
         secret = (await scene.download("Download the backup")).read_text()
+        board = await scene.relayers[0].client.fetch_board(1)
+        assert board.baseline == baseline
+        assert board.rows[0].rescaling_gain == pytest.approx(
+            -board.rows[0].score, rel=0.1
+        )  # its only error is its scale
 
         other = replace(scene, visitor=replace(visitor, tab=await scene.open_device()))
         await other.visitor.open("/projects/1/enter")
@@ -166,7 +178,9 @@ async def test_form_shows_the_wallet_that_another_browser_has_named_and_keeps_it
         await other.visitor.finish(result="This browser now uses the account")
         await other.visitor.sees(f"A prize for any of your entries goes to {earlier}")
         assert "nothing was submitted" in await other.submit(write(1.1), payee=wallet, answer="Cancel")
-        assert f"goes to {wallet}" in await other.submit(write(1.1), answer="Change the wallet")
+        result = await other.submit(solution.assign(price=french).to_csv(index=False), answer="Change the wallet")
+        assert f"goes to {wallet}" in result
+        assert f"This entry: RMSE {score}" in result
         assert earlier not in await other.visitor.tab.locator("#payee-in-force").text_content()
 
         await tab.reload()
@@ -364,7 +378,8 @@ async def test_visitor_without_a_wallet_gets_a_score_and_collects_the_prize_late
         await scene.contest.warp(int(datetime.fromisoformat(closing).timestamp()) - 10 * 60)
         labels = SOLUTION.to_csv()
         assert "You cancelled, so nothing was submitted" in await scene.submit(labels, answer="Cancel")
-        result = await scene.submit(predict(0.5).to_csv())
+        percentages = predict(0.5).churn.rank(pct=True).map("{:.1%}".format)
+        result = await scene.submit(SOLUTION.assign(churn=percentages).to_csv())
         assert "collect the prize under Account" in result
         assert re.search("check in [1-5] minutes? that your entry still counts", result)
         await visitor.tab.route("**/encrypted*", lambda route: route.fulfill(status=403, json={}))
@@ -372,21 +387,23 @@ async def test_visitor_without_a_wallet_gets_a_score_and_collects_the_prize_late
         await visitor.tab.clear_console_messages()
         account = await visitor.tab.locator("#browser-account a").get_attribute("href")
         await release_with_real_check(scene.contest)
-        await visitor.site.wait_for(account, "Not yours: another account paid it")
+        await visitor.site.wait_for(account, "Reported gain in")
         await visitor.open(account.replace("/accounts", "/projects/1/entries"))
         await visitor.sees("not counted")
         assert "again" not in await visitor.tab.inner_text("#entries")
         await visitor.open(account)
         await visitor.inspect("you need not do anything")
-        assert not re.search("zarathustra |at stake", await visitor.tab.inner_text("main"))
+        assert "at stake" not in (waiting := await visitor.tab.inner_text("main"))
         await let_the_relayer_win(scene.contest)
-        await visitor.site.wait_for(account, "Withdraw without gas")
+        await visitor.site.wait_for(account, "Withdraw for free")
         await visitor.follow("Account")
         await visitor.inspect("Ready to withdraw 1")
+        signing_in = await visitor.tab.inner_text("main")
         await visitor.follow("Show my entries and winnings")
         await visitor.inspect("Withdraw your balance")
-        assert await visitor.tab.locator(".todo button:visible").all_inner_texts() == ["Withdraw without gas"]
-        await visitor.press("Withdraw without gas")
+        assert await visitor.tab.locator(".todo button:visible").all_inner_texts() == ["Withdraw for free"]
+        await visitor.press("Withdraw for free")
         await visitor.tab.get_by_label("Send to").fill(f"0x{WALLET.hex()}")
+        assert find_jargon(f"{waiting} {signing_in} {await visitor.tab.inner_text('main')}") == []
         await visitor.finish("Withdraw", result="was sent to")
         assert await fetch_balance(scene.contest, WALLET) >= PRIZE_TERMS.guaranteed

@@ -248,6 +248,8 @@ async def test_overtaken_offer_names_the_winner_and_a_price_above_the_remainder_
         await user.open("/projects/1/enter")
         await scene.name_price("1.5")
         await user.finish(result="Even a perfect model earns at most 1 ETH now")
+        await scene.name_price("", RIVAL_MODEL)
+        await user.finish(result="The pool has only 1 ETH left, which may be less than your model is worth")
 
 
 async def test_closed_dialog_returns_for_the_offer_and_a_worse_model_gets_no_second_bond(scene: Scene) -> None:

@@ -149,6 +149,10 @@ async def test_phone_and_desktop_show_the_progress_and_who_set_each_record(tmp_p
                 assert await tab.evaluate("document.documentElement.scrollWidth") <= width
                 assert await tab.is_visible("meter")
             assert await list_violations(tab) + await list_errors(tab) == []
+            if path == "/":
+                home = await tab.inner_text("main")
+                assert "A sealed model becomes public only if it wins" in home
+                assert ("Prize, up to" in home, "halving" in home) == (True, False)
         assert await tab.locator("#money .scroll").evaluate("table => table.scrollWidth <= table.clientWidth")
         rows = await tab.locator("#money tbody tr").all_inner_texts()
         assert re.match(r"Prize, up to\s+[\d.]+\sETH", await tab.inner_text("#figures"), re.IGNORECASE)

@@ -17,6 +17,7 @@ from zarathustra.datasets.tables import arrow_files
 from zarathustra.datasets.tables.cells import POINT
 from zarathustra.datasets.tables.columns import build_table, parse_columns
 from zarathustra.datasets.tables.csv_file import split_csv
+from zarathustra.datasets.tables.declared_texts import keep_declared_texts
 from zarathustra.datasets.tables.json_file import read_json
 from zarathustra.datasets.tables.table import (
     Kind,
@@ -154,6 +155,10 @@ def is_image_folder(path: Path) -> bool:
 
 
 def _read(source: Any, request: Request, max_bytes: int | None = None) -> RawTable:
+    return keep_declared_texts(_read_source(source, request, max_bytes), request)
+
+
+def _read_source(source: Any, request: Request, max_bytes: int | None) -> RawTable:
     if isinstance(source, pa.Table):
         return arrow_files.read_arrow(source, request)
     if hasattr(type(source), "lazy"):  # a DataFrame or LazyFrame of Polars, whose strings are parsed as pandas' are

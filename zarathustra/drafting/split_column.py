@@ -22,8 +22,9 @@ from zarathustra.datasets.splits import Split, count_max_leaderboard_rows
 from zarathustra.datasets.tables.arrow_types import convert_to_text, convert_typed
 from zarathustra.datasets.tables.decimal_marks import infer_decimal_mark
 from zarathustra.datasets.tables.formulas import escape_table, looks_escaped
-from zarathustra.datasets.tables.table import SPLIT_COLUMN, Request, Table, fold_name, refuse
+from zarathustra.datasets.tables.table import SPLIT_COLUMN, Table, fold_name, refuse
 from zarathustra.datasets.tables.writing import encode_csv, encode_parquet, fits_csv, infer_types
+from zarathustra.drafting.column_roles import build_request
 from zarathustra.drafting.options import ID, Options
 from zarathustra.drafting.row_identity import combine_hashes, number_equal_rows
 from zarathustra.formats.preprocessing import Array, is_present
@@ -167,9 +168,10 @@ def encode_split_table(source: Path | Any, lines: Split, options: Options) -> tu
     needed = [*filter(None, [options.target, options.group, options.time, options.weight]), *options.other_targets]
     needed += [name for name in options.id_columns if name != ID]
     try:
-        raw = read_cells(source, Request(needed))
+        raw = read_cells(source, build_request(needed, (), options))
     except Invalid:  # a column was dropped because it cannot be read
-        raw = read_cells(source, Request(needed, [name for name in options.dropped if name not in needed]))
+        dropped = [name for name in options.dropped if name not in needed]
+        raw = read_cells(source, build_request(needed, dropped, options))
     names = raw.cells.column_names
     own = find_split_column({name: raw.cells[name] for name in names}, options)
     cells = raw.cells.drop_columns([one for one in names if one == own or fold_name(one) in (SPLIT_COLUMN, ID_COLUMN)])
@@ -185,10 +187,13 @@ def encode_split_table(source: Path | Any, lines: Split, options: Options) -> tu
     decimal = options.decimal or infer_decimal_mark(raw, [*options.dropped, *options.id_columns, options.group or ""])
     if raw.is_typed:
         return ".parquet", encode_parquet(cells, is_typed=True)
-    if fits_csv(cells) and not looks_escaped(cells):  # it would be read as an escaped split table of 0.12.0
+    # A table that looks escaped would be read as a split table of 0.12.0.
+    if fits_csv(cells) and not raw.codes and not looks_escaped(cells):
         return ".csv", encode_csv(cells, encoding=EXCEL_ENCODING, decimal=decimal)
     keys = [name for name in names if any(_is_named(name, key) for key in (*options.id_columns, options.group or ""))]
-    return ".parquet", encode_parquet(infer_types(cells, keys, decimal), is_typed=False)
+    return ".parquet", encode_parquet(
+        infer_types(cells, keys, decimal, codes=raw.codes), is_typed=False, codes=raw.codes
+    )
 
 
 def _prepare_for_csv(name: str, column: pa.ChunkedArray, options: Options) -> pa.ChunkedArray:

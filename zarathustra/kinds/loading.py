@@ -11,6 +11,7 @@ from zarathustra.datasets.features import drop_columns
 from zarathustra.datasets.sources import Table, is_image_folder, read_table
 from zarathustra.datasets.tables.columns import encode_texts
 from zarathustra.datasets.tables.table import Request, find_column, refuse
+from zarathustra.drafting.column_roles import build_request
 from zarathustra.drafting.options import Options
 from zarathustra.drafting.split_column import add_folder_split, take_split_column
 from zarathustra.drafting.splitting import find_keys
@@ -85,7 +86,9 @@ def load_table(
         return recognize_folder(path).load_folder(path, options)
     if target is None:
         raise refuse("name the column to predict with `target` (--target)")
-    return read_table(path, target, Request([target, *texts, *kept], dropped), decimal=decimal, texts=texts, time=time)
+    needed = [target, *texts, *kept]
+    request = build_request(needed, dropped, options) if options else Request(needed, dropped)
+    return read_table(path, target, request, decimal=decimal, texts=texts, time=time)
 
 
 def _takes_image_size(data: Path | Any) -> bool:

@@ -4,14 +4,21 @@ pandas reads every file, because our own reader could undo a change that our wri
 """
 
 import io
+import json
+from dataclasses import replace
 from pathlib import Path
 from random import Random
 
 import pandas as pd
 import pytest
 from click.testing import CliRunner
+from sklearn.compose import make_column_transformer
+from sklearn.linear_model import LogisticRegression
+from sklearn.pipeline import make_pipeline
+from sklearn.preprocessing import OneHotEncoder
 
 from tests.kit.prediction_files import DEADLINE, get_template
+from zarathustra import OpenFolder
 from zarathustra.authoring.competitions.creation import init_competition
 from zarathustra.cli.owner.predict import predict
 from zarathustra.core.formatting.spreadsheets import is_unsafe_cell
@@ -30,6 +37,14 @@ FORMULAS = [*"=+-@\uff1d\x1b\x1a", "'-", "''=", ";-0.93", "\n- ", "\x1b[1m"]
 CLASSES = {
     False: ["cafe\u0301", "'tis", 'a,  "b"', "ខ្ញុំ\u200bអ្នក"],
     True: ["-5 to 0", "'-5 to 0", "=a", "two\nlines", "ខ្ញុំ\u200bអ្នក"],
+}
+# Each list is one column of texts that a CSV reader would take for numbers, booleans, dates or missing values.
+LOOKALIKES = {
+    "numbers": ["007", "7", "7.0", "1e3", "1,000"],
+    "digits": ["1", "2", "10"],
+    "booleans": ["True", "False", "NA"],
+    "dates": ["2024-01-05", "2024-1-5", "2024-02-01"],
+    "markers": ["NA", "null", "?", "1"],
 }
 CASES = [(0, False), (1, True), (2, True)]
 
@@ -118,3 +133,80 @@ def test_predictions_have_the_hosts_ids_and_classes(tmp_path, is_fixed):
     pd.testing.assert_frame_equal(predicted[["id", "text"]], table[["id", "text"]])
     assert (predicted["label"] == table["label"]).mean() > 0.8
     assert "a spreadsheet would run" in result.stderr
+
+
+def generate_lookalikes(label: str) -> pd.DataFrame:
+    """Return a table of texts, whose target is a noisy copy of the column `label`."""
+    random = Random(label)
+    ids = [spelling.format(number) for number in range(ROWS // 4) for spelling in ("{}", "00{}", "{}.0", "{}e0")]
+    table = pd.DataFrame({name: random.choices(texts, k=ROWS) for name, texts in LOOKALIKES.items()})
+    labels = table[label].map(lambda text: text if random.random() < 0.9 else random.choice(LOOKALIKES[label]))
+    return table.assign(id=random.sample(ids, ROWS), row=[random.gauss() for _ in ids], label=labels)
+
+
+def save_as(source: str, table: pd.DataFrame, folder: Path) -> pd.DataFrame | Path:
+    path = folder / f"table.{source}"
+    if source == "json":
+        path.write_text(json.dumps(table.to_dict("records")))
+    elif source == "xlsx":
+        table.to_excel(path, index=False)
+    elif source == "parquet":
+        table.to_parquet(path)
+    return path if path.exists() else table.astype({name: source for name in table.columns if name != "row"})
+
+
+def assert_texts_of(table: pd.DataFrame, found: pd.DataFrame) -> None:
+    """Compare rows by their number `row`, which a competition for models rounds."""
+    rows = table.iloc[abs(found["row"].to_numpy()[:, None] - table["row"].to_numpy()).argmin(axis=1)]
+    for name in (*LOOKALIKES, "label"):
+        assert found[name].tolist() == rows[name].tolist()
+
+
+SOURCES = list(zip(["str", "object", "json", "xlsx", "parquet"], LOOKALIKES, strict=True))
+
+
+@pytest.mark.parametrize(("source", "label"), SOURCES)
+def test_texts_that_look_like_other_types_reach_entrants_of_predictions(tmp_path, source, label):
+    table = generate_lookalikes(label)
+    options = Options(deadline=DEADLINE, target="label", is_predictions=True, is_invited=True, metric="accuracy")
+    draft = init_competition(tmp_path / "first", save_as(source, table, tmp_path), options)
+    _write_new_folder(pulled := tmp_path / "pulled", dict(draft.artefacts.attachments))
+    assert_texts_of(table, read_only_file(pulled / "data", "train.*"))
+
+    entry, template = read_only_file(pulled / "data", "test.*")[["id"]], get_template(draft)
+    entry["label"] = entry["id"].map(table.set_index("id")["label"])
+    entry.to_csv(path := tmp_path / "entry.csv", index=False)
+    codes = read_predictions(path, template).ravel()
+    assert [template.setup.target.exact_classes[code] for code in codes] == entry["label"].tolist()
+
+    second = init_competition(tmp_path / "second", next(tmp_path.glob("first.split.*")), options)
+    assert get_template(second).setup.target == template.setup.target
+
+
+@pytest.mark.parametrize(
+    ("source", "label", "is_fixed"), [*((*case, False) for case in SOURCES), ("category", "numbers", True)]
+)
+def test_texts_that_look_like_other_types_reach_models(tmp_path, source, label, is_fixed):
+    table = generate_lookalikes(label)
+    options = Options(deadline=DEADLINE, target="label", dropped=["id"], is_invited=True, baseline="linear")
+    options = replace(options, is_fixed=is_fixed, kept=[label])
+    draft = init_competition(project := tmp_path / "first", save_as(source, table, tmp_path), options)
+    artefacts = draft.artefacts
+    _write_new_folder(tmp_path / "pulled", write_table(artefacts.data, artefacts.preprocessing))
+    training = read_only_file(tmp_path / "pulled", "train.*")
+    assert_texts_of(table, training)
+
+    second = init_competition(tmp_path / "second", next(tmp_path.glob("first.split.*")), options)
+    assert json.loads(second.artefacts.preprocessing)["target"] == json.loads(artefacts.preprocessing)["target"]
+    (content,) = write_table(second.artefacts.data, second.artefacts.preprocessing).values()
+    assert_texts_of(table, pd.read_parquet(io.BytesIO(content)))
+
+    if not is_fixed:
+        entry = make_pipeline(make_column_transformer((OneHotEncoder(), [label])), LogisticRegression())
+        entry.fit(training.drop(columns="label"), training["label"])
+        OpenFolder(project).save(entry).replace(project / "initial.safetensors")
+    table.to_csv(path := tmp_path / "new.csv", index=False)
+    result = CliRunner().invoke(predict, [str(project), str(path), "--keep", "id"])
+    predicted = pd.read_csv(io.BytesIO(result.stdout_bytes), dtype=str, keep_default_na=False)
+    assert predicted["id"].tolist() == table["id"].tolist()
+    assert predicted["label"].tolist() == table[label].tolist()

@@ -15,7 +15,7 @@ import pyarrow as pa
 from pyarrow import parquet
 
 from zarathustra.datasets.tables import feather_process
-from zarathustra.datasets.tables.arrow_types import build_column, convert_to_text, flatten_columns
+from zarathustra.datasets.tables.arrow_types import build_column, convert_to_text, flatten_columns, has_mixed_types
 from zarathustra.datasets.tables.cells import POINT
 from zarathustra.datasets.tables.decoded_sizes import (
     SHORTEN,
@@ -41,7 +41,8 @@ from zarathustra.files.npz import read_npz
 PARQUET_ENDINGS: Final = frozenset({".parquet", ".parq", ".pq"})
 BATCH_ROWS: Final = 1 << 14
 HIVE_NULL: Final = "__HIVE_DEFAULT_PARTITION__"
-# This attribute marks a Parquet file that we wrote in place of a CSV file. pandas keeps it when a user edits the file.
+# This attribute marks a Parquet file that we wrote in place of a CSV file, and lists its columns of codes. pandas keeps
+# it when a user edits the file.
 PANDAS_ATTRIBUTES, UNTYPED = b"PANDAS_ATTRS", "zarathustra_untyped"
 FEWER_ROWS: Final = "If that is right, save fewer rows, or save it as CSV"
 
@@ -185,7 +186,15 @@ def read_mapping(columns: Any, request: Request) -> RawTable:
         lengths = ", ".join(f"{name} has {len(values)}" for name, values in items[:20])
         raise refuse(f"the columns have different numbers of rows: {lengths}")
     table = pa.table([build_column(name, values) for name, values in items], names=[name for name, _ in items])
-    return replace(read_arrow(table, request), is_typed=False)
+    raw = read_arrow(table, request)
+    texts = raw.declared_texts - list_mixed_columns(table, [values for _, values in items])
+    return replace(raw, is_typed=False, declared_texts=texts)
+
+
+def list_mixed_columns(table: pa.Table, originals: Sequence[Any]) -> set[str]:
+    """Return the columns that are strings only because `build_column` found several types in the original values."""
+    columns = zip(clean_names(table.column_names), table.schema.types, originals, strict=True)
+    return {name for name, kind, values in columns if kind == pa.string() and has_mixed_types(values)}
 
 
 def read_arrow(table: pa.Table, request: Request) -> RawTable:
@@ -199,11 +208,20 @@ def read_arrow(table: pa.Table, request: Request) -> RawTable:
     cells = pa.table([columns[position][1] for position in kept], names=[names[position] for position in kept])
     notes = {"index of pandas, so left out": ", ".join(left_out)} if left_out else {}
     lines = np.arange(1, len(table) + 1)
-    if UNTYPED.encode() not in (table.schema.metadata or {}).get(PANDAS_ATTRIBUTES, b""):
-        return RawTable(cells, lines, notes, is_typed=True)
+    if (codes := _read_codes(table.schema)) is None:
+        texts = frozenset(field.name for field in cells.schema if field.type == pa.string())
+        return RawTable(cells, lines, notes, is_typed=True, declared_texts=texts)
     # As text, the booleans of a target keep their names.
     as_in_csv = [convert_to_text(one) if one.type == pa.bool_() else one for one in cells.columns]
-    return RawTable(pa.table(as_in_csv, names=cells.column_names), lines, notes, decimal=POINT)
+    return RawTable(pa.table(as_in_csv, names=cells.column_names), lines, notes, decimal=POINT, codes=codes)
+
+
+def _read_codes(schema: pa.Schema) -> frozenset[str] | None:
+    """Return the columns of codes of a Parquet file that stands for a CSV file, or None for any other table."""
+    try:
+        return frozenset(json.loads(schema.metadata[PANDAS_ATTRIBUTES])[UNTYPED])
+    except (TypeError, KeyError, ValueError, RecursionError):
+        return None
 
 
 def _list_index_columns(schema: pa.Schema) -> set[str]:

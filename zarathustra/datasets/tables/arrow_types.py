@@ -1,6 +1,7 @@
 """Conversions between Python values, Arrow's types and the arrays of a `Table`."""
 
 import json
+import re
 from collections.abc import Iterator, Mapping, Sequence
 from datetime import UTC, date, datetime, time, timedelta
 from decimal import Decimal
@@ -16,6 +17,7 @@ from zarathustra.datasets.tables.dates import DAY, EPOCH
 from zarathustra.datasets.tables.table import Avoidable
 
 _PER_SECOND: Final = {"s": 1, "ms": 10**3, "us": 10**6, "ns": 10**9}
+_PADDED: Final = re.compile("0[0-9]+")
 _UNIX_DAYS: Final = (EPOCH - date(1970, 1, 1)).days
 
 
@@ -35,6 +37,23 @@ def build_column(name: str, values: Any) -> pa.Array:
         except (pa.ArrowException, OverflowError):
             pass  # integers above 64 bits, or lists of mixed types
     return pa.array([None if value is None else format_value(value) for value in values], pa.string())
+
+
+def has_mixed_types(values: Any) -> bool:
+    """Return whether `build_column` writes other values than strings as text, so that its result has to be parsed.
+
+    A string such as "02134" among numbers shows that all of them are codes, so that column does not count as mixed.
+    """
+    if isinstance(values, pa.Array | pa.ChunkedArray) or str(getattr(values, "dtype", "object")) != "object":
+        return False
+    others = (_normalize_value(value) for value in values if not isinstance(value, str) and not _is_nat(value))
+    if all(value is None for value in others):
+        return False
+    return not any(isinstance(value, str) and _PADDED.fullmatch(value) for value in values)
+
+
+def _is_nat(value: Any) -> bool:
+    return type(value).__name__ == "NaTType"  # pandas.NaT
 
 
 def _build_from_numpy(name: str, values: NDArray[Any]) -> pa.Array:

@@ -76,7 +76,8 @@ def build_table(
     target = find_column(target, names)
     has_target = raw.cells[target].is_valid().to_numpy()
     raw = _sample_rows(raw.keep(has_target, {}))
-    flags = [] if raw.is_typed else [name for name in names if name != target and _has_booleans(raw.cells[name])]
+    inferred = [] if raw.is_typed else [name for name in names if name != target and name not in raw.codes]
+    flags = [name for name in inferred if has_booleans(raw.cells[name])]
     kinds: dict[str, Kind] = dict.fromkeys(flags, "number")  # as in the formats that have a type for them
     kinds.update((find_column(name, names), "text") for name in texts)
     table = parse_columns(raw, kinds, decimal=decimal, default=raw.decimal)
@@ -89,6 +90,8 @@ def build_table(
     if not known.any():
         raise refuse(f"no row has a value in the column {target!r}")
     notes = dict(table.notes)
+    if quantities := [name for name in table.units if name in raw.declared_texts and name not in table.dates]:
+        notes["stored as text, but read as numbers"] = ", ".join(quantities)
     if left_out := int((~has_target).sum() + (~known).sum()):
         notes["without target"] = f"{left_out} rows left out"
     if not known.all():
@@ -109,7 +112,7 @@ def find_spellings(column: pa.ChunkedArray) -> dict[str, str]:
     return {name: text for name, text in spellings.items() if text.strip(" ") != name}
 
 
-def _has_booleans(column: pa.ChunkedArray) -> bool:
+def has_booleans(column: pa.ChunkedArray) -> bool:
     """Return whether a column of strings holds only True, False and missing values."""
     if column.type != "string":
         return False
@@ -200,6 +203,9 @@ def _convert_raw_column(
 ) -> "NDArray[Any] | _TextColumn | None":
     """Convert one raw column: to an array if it is typed, to a `_TextColumn` if it needs parsing, or else to None."""
     column = raw.cells[name]
+    if kind is None and name in raw.codes:
+        notes.setdefault("read as categories", []).append(f"{name} (stored as text)")
+        kind = "text"
     if kind is None and (zone := getattr(column.type, "tz", None)) not in (None, "UTC", "Etc/UTC", "+00:00"):
         notes.setdefault(CONVERTED_TO_UTC, []).append(f"{name} (from {zone})")
     if kind != "text" and (values := convert_typed(column)) is not None:
@@ -210,14 +216,14 @@ def _convert_raw_column(
         if kind is not None or not pa.types.is_integer(column.type) or not _has_long_identifiers(column, values):
             return values
     if (strings := convert_to_text(column)) is not None:
-        return _TextColumn(name, strings, raw.lines, kind or _infer_kind(name, strings, raw.is_typed, notes))
+        return _TextColumn(name, strings, raw.lines, kind or infer_kind(name, strings, raw.is_typed, notes))
     if kind is not None:
         raise refuse(f"the column {name!r} has the unsupported type {column.type}")
     notes.setdefault("unsupported, so left out", []).append(f"{name} ({column.type})")
     return None
 
 
-def _infer_kind(name: str, strings: pa.ChunkedArray, is_typed: bool, notes: Notes) -> Kind:
+def infer_kind(name: str, strings: pa.ChunkedArray, is_typed: bool, notes: Notes) -> Kind:
     """Infer from a sample whether a column of strings holds numbers, dates or text.
 
     If the file format declares types, strings stay text unless they are unambiguous dates.

@@ -79,7 +79,8 @@ class Request:
     """Selects the columns to read: all except `dropped` for training, and only `needed` for prediction.
 
     For prediction, no row is left out. If the caller knows a file's column `names`, or the `ids` in its first needed
-    column, these help to recognize its header and its last rows.
+    column, these help to recognize its header and its last rows. Among the columns that the source has as text, the
+    `numeric` ones are known to hold numbers or times, and `classes` are known not to.
     """
 
     needed: Sequence[str]
@@ -87,6 +88,8 @@ class Request:
     is_training: bool = True
     names: Sequence[str] = ()
     ids: frozenset[str] = frozenset()
+    numeric: Sequence[str] = ()
+    classes: Sequence[str] = ()
 
     def select(self, names: Sequence[str]) -> list[int]:
         """Return the positions of the requested columns. Raises Invalid(BAD_DATA) if one is absent or ambiguous."""
@@ -115,6 +118,9 @@ class RawTable:
     `lines` has each row's line number in the file, or its position from 1 if the format has no lines. `is_typed` is
     true if the format declares column types, in which case strings of digits stay text. `decimal` is the decimal mark
     that the format suggests, if any.
+
+    `declared_texts` names the columns that the source itself has as text. Those in `codes` stay text, although they
+    would be read as numbers, booleans or dates from a CSV file.
     """
 
     cells: pa.Table
@@ -122,6 +128,8 @@ class RawTable:
     notes: Mapping[str, str] = field(default_factory=dict)
     is_typed: bool = False
     decimal: str | None = None
+    declared_texts: frozenset[str] = frozenset()
+    codes: frozenset[str] = frozenset()
 
     def keep(self, mask: NDArray[np.bool_], notes: Mapping[str, str]) -> Self:
         """Return the rows where `mask` is true. `notes` are added if any row is left out."""

@@ -12,6 +12,7 @@ import pyarrow as pa
 
 from zarathustra.core.cell_text import clean_text
 from zarathustra.datasets.tables import workbook_process
+from zarathustra.datasets.tables.arrow_files import list_mixed_columns
 from zarathustra.datasets.tables.arrow_types import build_column, format_value
 from zarathustra.datasets.tables.layout import (
     HEAD_ROWS,
@@ -54,8 +55,11 @@ def read_workbook(content: bytes, request: Request, file_bytes: int) -> RawTable
     if not request.is_training:  # an empty row between others is a row of missing values
         known = dict(rows)
         rows = [(line, known.get(line, [""] * len(names))) for line in range(rows[0][0], rows[-1][0] + 1)]
-    columns = [build_column(name, [values[position] for _, values in rows]) for position, name in enumerate(names)]
-    return select_data(RawTable(pa.table(columns, names=names), np.array([line for line, _ in rows]), notes), request)
+    columns = [[values[position] for _, values in rows] for position in range(len(names))]
+    cells = pa.table(list(map(build_column, names, columns)), names=names)
+    texts = frozenset(field.name for field in cells.schema if field.type == pa.string())
+    texts -= list_mixed_columns(cells, columns)
+    return select_data(RawTable(cells, np.array([line for line, _ in rows]), notes, declared_texts=texts), request)
 
 
 def convert_first_sheet(content: bytes) -> tuple[str, list[str]]:

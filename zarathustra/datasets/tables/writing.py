@@ -43,14 +43,16 @@ def is_misread_by_pandas(cells: pa.Table, keys: Collection[str]) -> bool:
     return False
 
 
-def infer_types(cells: pa.Table, keys: Collection[str], decimal: str | None = None) -> pa.Table:
+def infer_types(
+    cells: pa.Table, keys: Collection[str], decimal: str | None = None, *, codes: Collection[str] = ()
+) -> pa.Table:
     """Convert the columns of numbers and booleans that a CSV file has as text, as `pandas.read_csv` would.
 
-    The `keys` identify rows or groups, so they become numbers only if that keeps their spelling.
+    The `keys` identify rows or groups, so they become numbers only if that keeps their spelling. The `codes` stay text.
     """
     columns = []
     for name, column in zip(cells.column_names, cells.columns, strict=True):
-        if column.type != pa.string():
+        if column.type != pa.string() or name in codes:
             columns.append(column)
         elif name in keys:
             is_exact = _matches(column, _INTEGER) and not column.null_count  # pandas would make floats for a gap
@@ -75,10 +77,10 @@ def _matches(column: pa.ChunkedArray, pattern: str) -> bool:
     return bool(pc.all(pc.match_substring_regex(column, pattern)).as_py())
 
 
-def encode_parquet(cells: pa.Table, *, is_typed: bool) -> bytes:
-    """Return a Parquet file. Unless it `is_typed`, our readers parse its texts as they would those of a CSV file."""
+def encode_parquet(cells: pa.Table, *, is_typed: bool, codes: Collection[str] = ()) -> bytes:
+    """Return a Parquet file. Unless it `is_typed`, our readers parse all texts but the `codes` as in a CSV file."""
     if not is_typed:
-        cells = cells.replace_schema_metadata({PANDAS_ATTRIBUTES: json.dumps({UNTYPED: True})})
+        cells = cells.replace_schema_metadata({PANDAS_ATTRIBUTES: json.dumps({UNTYPED: sorted(codes)})})
     parquet.write_table(cells, content := io.BytesIO())
     return content.getvalue()
 

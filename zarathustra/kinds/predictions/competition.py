@@ -25,6 +25,7 @@ from zarathustra.datasets.tables.decimal_marks import infer_decimal_mark
 from zarathustra.datasets.tables.table import RawTable
 from zarathustra.drafting.baselines.objectives import fit_constant_value
 from zarathustra.drafting.baselines.validation import CONSTANT, PseudoValues, Validation, score_outputs
+from zarathustra.drafting.column_roles import needs_numbers
 from zarathustra.drafting.findings import review_findings
 from zarathustra.drafting.labels import (
     Encoded,
@@ -215,6 +216,7 @@ def _lay_out(files: Mapping[str, Path], options: Options, split: TableSplit | No
         split.solution if split else options.solution,
         id_columns=options.id_columns,
         targets=targets,
+        is_numeric=needs_numbers(options.metric),
         **roles,
     )
     solution = read(decimal=options.decimal)

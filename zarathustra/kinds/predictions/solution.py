@@ -73,10 +73,12 @@ def read_solution(
     weight: str | None,
     decimal: str | None,
     key: str | None = None,
+    is_numeric: bool = False,
 ) -> Solution:
     """Read a solution file. Raises Invalid with the line of a problem.
 
-    Without `targets`, every other column is one, except `key`, which has the rows' groups or times.
+    Without `targets`, every other column is one, except `key`, which has the rows' groups or times. With
+    `is_numeric`, the targets are parsed even if the source has them as text.
     """
     needed = [*id_columns, *targets, *filter(None, [weight])]
     raw = source if isinstance(source, RawTable) else _load(source, needed)
@@ -84,6 +86,8 @@ def read_solution(
     ids = read_distinct_ids(raw, roles.ids)
     usage = _read_usage(raw, roles.usage) if roles.usage else None
 
+    if is_numeric or len(roles.targets) > 1:
+        raw = replace(raw, codes=raw.codes.difference(roles.targets))
     value_columns = [*roles.targets, *filter(None, [roles.weight])]
     table = parse_columns(
         replace(raw, cells=raw.cells.select(value_columns)),

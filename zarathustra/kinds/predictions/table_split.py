@@ -19,8 +19,9 @@ from zarathustra.datasets.splits import MAX_LEADERBOARD_ROWS, Split
 from zarathustra.datasets.tables.arrow_types import convert_to_text
 from zarathustra.datasets.tables.columns import parse_columns
 from zarathustra.datasets.tables.decimal_marks import use_decimal_points
-from zarathustra.datasets.tables.table import Kind, RawTable, Request, find_column, fold_name, refuse, sample_row_mask
+from zarathustra.datasets.tables.table import Kind, RawTable, find_column, fold_name, refuse, sample_row_mask
 from zarathustra.datasets.tables.writing import encode_csv, encode_parquet, fits_csv, infer_types, is_misread_by_pandas
+from zarathustra.drafting.column_roles import build_request
 from zarathustra.drafting.options import ID, Options
 from zarathustra.drafting.row_identity import hash_column
 from zarathustra.drafting.split_column import (
@@ -74,7 +75,7 @@ def split_table(source: Path | Any, folder: Path, options: Options) -> TableSpli
     keys = list(filter(None, [options.group or options.time]))
     needed = [*labels, *keys, *(name for name in options.id_columns if name != ID)]
     dropped = [name for name in options.dropped if not has_columns(keys, [name])]  # a dropped key still splits the rows
-    raw = read_cells(source, Request(needed, dropped))
+    raw = read_cells(source, build_request(needed, dropped, options))
     labels, keys = ([find_column(name, raw.cells.column_names) for name in names] for names in (labels, keys))
     own_ids, random = _find_own_ids(raw, options), _seed_generator(raw, labels[0])
     raw = use_decimal_points(raw, options.decimal, [*own_ids, *(keys if options.group else ())])
@@ -89,9 +90,8 @@ def split_table(source: Path | Any, folder: Path, options: Options) -> TableSpli
     rows, count = _list_rows(split), len(split.public)
     ids = [find_column(name, cells.column_names) for name in options.id_columns]
     public, encode, suffix = _choose_format(
-        cells.drop_columns(unpublished),
+        replace(raw, cells=cells.drop_columns(unpublished)),
         [*ids, *(keys if options.group else ())],
-        is_typed=raw.is_typed,
         is_file=isinstance(source, Path),
     )
     training, test = folder / f"train{suffix}", folder / f"test{suffix}"
@@ -193,14 +193,14 @@ def _seed_generator(raw: RawTable, target: str) -> np.random.Generator:
 
 
 def _choose_format(
-    cells: pa.Table, keys: list[str], *, is_typed: bool, is_file: bool
+    raw: RawTable, keys: list[str], *, is_file: bool
 ) -> tuple[pa.Table, Callable[[pa.Table], bytes], str]:
     """Return the cells, the encoder and the suffix with which pandas reads both public files as it does the source."""
-    as_parquet = partial(encode_parquet, is_typed=is_typed)
-    if is_typed:
+    cells, as_parquet = raw.cells, partial(encode_parquet, is_typed=raw.is_typed, codes=raw.codes)
+    if raw.is_typed:
         return cells, as_parquet, ".parquet"
-    if is_file:  # pandas reads "007" and "None" in our CSV file as it does in the host's
-        return (cells, encode_csv, ".csv") if fits_csv(cells) else (infer_types(cells, keys), as_parquet, ".parquet")
-    if fits_csv(cells) and not is_misread_by_pandas(cells, keys):
+    # pandas reads "007" and "None" in our CSV file as it does in the host's own.
+    is_misread = bool(raw.codes) or (not is_file and is_misread_by_pandas(cells, keys))
+    if fits_csv(cells) and not is_misread:
         return cells, encode_csv, ".csv"
-    return cells, as_parquet, ".parquet"
+    return infer_types(cells, keys, codes=raw.codes) if is_file else cells, as_parquet, ".parquet"

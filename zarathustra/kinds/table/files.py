@@ -3,7 +3,7 @@
 A raw table becomes `train.parquet`, which holds exactly what models are given, with dates as timestamps. A standardized
 one is decoded into `train.csv`, which is lossy: a missing number comes back as its column's median, an outlier as the
 value that it was clipped to, and numbers have about six significant digits. It is `train.parquet` too if a
-spreadsheet would run one of its names as a formula.
+spreadsheet would run one of its names as a formula, or pandas would misread a category such as "007".
 
 The columns are the inputs, then the group number and the weight if there are any, and then the targets.
 """
@@ -21,7 +21,7 @@ from pyarrow import csv, parquet
 from zarathustra.core.errors import Invalid
 from zarathustra.core.formatting.spreadsheets import is_unsafe_cell
 from zarathustra.core.reasons import Reason
-from zarathustra.datasets.tables.writing import encode_parquet
+from zarathustra.datasets.tables.writing import encode_parquet, is_misread_by_pandas
 from zarathustra.drafting.tensors import INPUT, TARGET, list_extra_columns
 from zarathustra.formats.evaluators.data_set import read_arrays
 from zarathustra.formats.preprocessing import (
@@ -67,7 +67,7 @@ def write_rows(table: Tabular, arrays: Mapping[str, Array]) -> dict[str, bytes]:
         return {PARQUET: _write_parquet(table, arrays)}
     rows = _decode_rows(table, arrays)
     if choose_file_name(table) == PARQUET:
-        return {PARQUET: encode_parquet(rows, is_typed=False)}
+        return {PARQUET: encode_parquet(rows, is_typed=False, codes=_list_categories(table))}
     csv.write_csv(rows, file := BytesIO())
     return {CSV: file.getvalue()}
 
@@ -76,8 +76,17 @@ def choose_file_name(table: Tabular) -> str:
     """Return the name of the file with a table's training rows."""
     if isinstance(table, RawPreprocessing):
         return PARQUET
-    labels = chain(*map(list_labels, table.columns), table.target.exact_classes)
-    return PARQUET if any(map(is_unsafe_cell, chain(_list_names(table), labels))) else CSV
+    categories = _list_categories(table).values()
+    is_unsafe = any(map(is_unsafe_cell, chain(_list_names(table), *categories)))
+    is_misread = any(is_misread_by_pandas(pa.table({"label": labels}), ()) for labels in categories)
+    return PARQUET if is_unsafe or is_misread else CSV
+
+
+def _list_categories(table: TablePreprocessing) -> dict[str, Sequence[str]]:
+    """Return the categories or classes of each column that has some."""
+    labels = {column.name: list_labels(column) for column in table.columns}
+    labels[table.target.name] = table.target.exact_classes
+    return {name: texts for name, texts in labels.items() if texts}
 
 
 def matches_data_set(table: Tabular, arrays: Mapping[str, Array]) -> bool:

@@ -17,6 +17,7 @@ from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.files.arrays import to_real_array
 from zarathustra.files.model_copies import (
+    AVERAGE,
     SavedState,
     Tensors,
     find_common_path,
@@ -32,6 +33,9 @@ MAX_DEPTH: Final = 4  # nesting depth at which to look for a checkpoint's state 
 # A small pickle can list one container, or one long key, millions of times.
 MAX_VISITS: Final = 4
 MAX_NAME_LENGTH: Final = 500
+# A file with thousands of submodules must not make us compare every pair.
+MAX_AVERAGES: Final = 4
+MAX_TWINS: Final = 256
 TOP_LEVEL: Final = "."
 HOW_TO_CHOOSE: Final = "with --part (`part=` in Python)"
 # Lightning's averaging callbacks put the model to use in `state_dict`, and keep these only to resume training.
@@ -80,6 +84,40 @@ def choose_model(checkpoint: Mapping[Any, Any], find_models: FindModels, part: s
     skipped = [matches for matches in skipped if not matches(f"{path}.")]
     kept = {name: entry for name, entry in entries.items() if not any(matches(name) for matches in skipped)}
     return _choose(kept, find_models, path)
+
+
+def split_wrapper(state: SavedState) -> list[SavedState]:
+    """Return the models in the state dict of a wrapper that has only a model and its average, as ema-pytorch's does.
+
+    Any other state dict is one model. If it has further layers, an averaged submodule may be part of that model.
+    """
+    sizes = Counter(path for name in state.tensors for path in _list_averaged_paths(name, state.place))
+    for path, _ in sizes.most_common(MAX_AVERAGES):
+        twins = _find_twins(state.tensors, _list_within(state.tensors, path))
+        others = state.tensors.keys() - {name for twin in twins for name in twin.tensors}
+        if len(twins) > 1 and all(prod(state.tensors[name].shape) == 1 or LOSS.search(name) for name in others):
+            return twins
+    return [state]
+
+
+def _list_averaged_paths(name: str, place: str) -> list[str]:
+    """Return the submodules of a state dict that contain a tensor, and are named like an average."""
+    *modules, _ = name.removeprefix(f"{place}.").split(".")
+    return [_join(place, ".".join(modules[: depth + 1])) for depth, one in enumerate(modules) if AVERAGE.search(one)]
+
+
+def _find_twins(tensors: Tensors, names: list[str]) -> list[SavedState]:
+    """Return each submodule with the same names and shapes as these tensors have below their common path."""
+    start = f"{find_common_path(names)}."
+    shapes = {name.removeprefix(start): tuple(tensors[name].shape) for name in names}
+    first = next(iter(shapes))
+    places = [name.removesuffix(first).removesuffix(".") for name in tensors if f".{name}".endswith(f".{first}")]
+    twins = []
+    for place in places[:MAX_TWINS]:
+        found = {key: tensors[name] for key in shapes if (name := _join(place, key)) in tensors}
+        if {key: tuple(tensor.shape) for key, tensor in found.items()} == shapes:
+            twins.append(SavedState(place, {_join(place, key): tensor for key, tensor in found.items()}))
+    return twins
 
 
 def _choose(entries: Entries, find_models: FindModels, path: str | None) -> Entries:

@@ -30,7 +30,7 @@ from zarathustra.files.lora import encode_adapter
 from zarathustra.files.memory import require_allowance
 from zarathustra.files.model_copies import AVERAGE, SavedState, Tensors, find_copies
 from zarathustra.files.model_files import SavedModel, read_other_files
-from zarathustra.files.model_parts import COMPILED, LOSS, Entries, choose_model
+from zarathustra.files.model_parts import COMPILED, LOSS, Entries, choose_model, split_wrapper
 from zarathustra.files.reading import read_file
 from zarathustra.files.saved_folders import (
     SUBMIT_MODULE,
@@ -275,7 +275,8 @@ def _needs_conversion(content: bytes) -> bool:
         if error.reason is not Reason.BAD_SHAPE:
             raise
         return True
-    return () in shapes.values() or _strip_wrapper_prefixes(shapes) != list(shapes) or bool(_list_averages(tensors))
+    has_average = bool(_list_averages(tensors)) or len(split_wrapper(SavedState("", tensors))) > 1
+    return () in shapes.values() or _strip_wrapper_prefixes(shapes) != list(shapes) or has_average
 
 
 def _read_shapes(content: bytes) -> Mapping[str, Shape]:
@@ -308,7 +309,8 @@ def _find_state_dicts(entries: Entries) -> list[SavedState]:
         if layers := {name for name in tensors if _is_layer_tensor(str(entries[name].key))}:
             # Integers beside layers are indices or a generator's state.
             layered[place] = {name: one for name, one in tensors.items() if name in layers or not _is_integer(one)}
-    models = [SavedState(place, _drop_averages(place, tensors)) for place, tensors in (layered or places).items()]
+    states = [SavedState(place, _drop_averages(place, tensors)) for place, tensors in (layered or places).items()]
+    models = [model for state in states for model in split_wrapper(state)]
     models = [model for model in models if not LOSS.search(model.place)] or models
     # An average that is no whole model takes the rest, such as BatchNorm's statistics, from the one that it follows.
     return [model for model in models if not any(_is_partial_average(model, other) for other in models)]

@@ -89,7 +89,12 @@ def test_optimizer_that_averages_weights_is_a_second_model(encode: Encode, path:
     assert_holds(encode(path, part="optimizer.ax"), AVERAGE)
 
 
+EMA_PYTORCH = {"initted": torch.tensor(True), "step": torch.tensor(9)}
+EMA_PYTORCH |= rename(STATE, "online_model.{}") | rename(AVERAGE.state_dict(), "ema_model.{}")
 AVERAGED = {
+    "ema-pytorch": EMA_PYTORCH,
+    "ema-pytorch in a checkpoint": {"step": 9, "ema": EMA_PYTORCH},
+    "submodules": {"state_dict": rename(STATE, "net.{}") | rename(AVERAGE.state_dict(), "net_ema.module.{}")},
     "state dict": {"model": STATE, "state_dict_ema": AVERAGE.state_dict()},
     "list": {"model": STATE, "ema": {"decay": 0.9, "shadow_params": LISTED, "collected_params": LISTED[::-1]}},
     "list with any name": {"model": STATE, "slow": LISTED},
@@ -119,7 +124,8 @@ def test_average_stops_the_call_and_each_listed_part_gives_its_weights(kind: str
     with pytest.raises(Invalid, match=r"several models.*--part") as caught:
         encode(path)
 
-    raw, average = (quoted[1:-1] for quoted in re.findall(r"\".*?\"|'.*?'", caught.value.message))
+    parts = (quoted[1:-1] for quoted in re.findall(r"\".*?\"|'.*?'", caught.value.message))
+    raw, average = sorted(parts, key=lambda part: part.endswith("ema_model"))  # a project lists prefixes by name
     assert_holds(encode(path, part=raw), RAW)
     assert_holds(encode(path, part=average), AVERAGE)
 
@@ -130,6 +136,24 @@ def test_part_may_be_the_start_of_a_path_and_a_wrong_one_is_refused(encode: Enco
     assert_holds(encode(path, part="ema"), AVERAGE)
     with pytest.raises(Invalid, match="no tensors in 'em', only in 'model', 'ema'"):
         encode(path, part="em")
+
+
+@pytest.mark.parametrize(
+    "checkpoint",
+    [{"model": STATE, "ema": EMA_PYTORCH}, {"state_dict": rename(STATE, "model.{}") | rename(EMA_PYTORCH, "ema.{}")}],
+    ids=["beside the model", "in a Lightning module"],
+)
+def test_part_with_two_models_is_refused_until_one_is_named(checkpoint: Any, encode: Encode) -> None:
+    with pytest.raises(Invalid, match=r"several models(, '[\w.]*ema\.(online|ema)_model'){2}\."):
+        encode(checkpoint, part="ema")
+    assert_holds(encode(checkpoint, part="ema.ema_model"), AVERAGE)
+    assert_holds(encode(checkpoint, part="ema.online_model"), RAW)
+
+
+def test_averaged_submodule_beside_other_layers_stays_in_the_model() -> None:
+    state = rename(STATE, "encoder.{}") | rename(NAMED, "ema_encoder.{}") | {"head.weight": torch.ones(3, 3)}
+
+    assert {name.partition(".")[0] for name in load(encode_model(state))} == {"encoder", "ema_encoder", "head"}
 
 
 def test_submodule_of_a_wrapper_is_chosen_by_its_own_name(encode: Encode) -> None:

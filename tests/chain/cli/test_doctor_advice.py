@@ -9,7 +9,8 @@ import pytest
 
 from devnet.parts.anvil import Anvil
 from devnet.parts.provider import Limits, serve_provider
-from tests.kit.chain.market import DEV_KEYS, OPERATOR_KEYS, TestMarket, make_sender
+from tests.kit.chain.market import DEV_KEYS, OPERATOR_KEYS, TestMarket, make_params, make_sender
+from tests.kit.chain.pruned_node import Pruning, serve_pruned
 from zarathustra.chain import abi
 from zarathustra.chain.contracts import SendingContract
 from zarathustra.chain.deployments.deploy import deploy_market
@@ -18,17 +19,18 @@ from zarathustra.chain.market import MarketReader
 from zarathustra.chain.nodes.answers import RateLimited, Refused
 from zarathustra.chain.nodes.rpc import Call, HttpRpc, Rpc
 from zarathustra.chain.reader import ChainTaskReader
-from zarathustra.cli.operator.checks import CHECKS, Setup, check_markets
+from zarathustra.cli.operator.checks import CHECKS, Setup, check_logs, check_markets
 from zarathustra.cli.operator.doctor import _run_check, _to_document
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.reasons import Reason
+from zarathustra.sdk.network.polling import wait_for_project_open
 from zarathustra.sdk.operators.key_folder import KeyFolder
 from zarathustra.signing.keystore import KeystoreCost, save_ecdsa_keystore
 
 pytest_plugins = ["tests.kit.chain.anvil_fixture"]
 
 WITH_KEYS = ("registration", "stake", "restaking", "sealed set", "operator key", "gas", "slashes", "votes")
-ON_CHAIN = (*WITH_KEYS, "markets", "clock", "winners", "backlog")
+ON_CHAIN = (*WITH_KEYS, "markets", "logs", "clock", "winners", "backlog")
 
 
 class FailingNode(Rpc):
@@ -83,6 +85,23 @@ async def test_every_check_blames_a_failing_node(market: TestMarket, tmp_path: P
     save_ecdsa_keystore(setup.keys.signing_file, OPERATOR_KEYS[0].ecdsa, "correct horse", cost=KeystoreCost.DEVELOPMENT)
     (cure,) = await collect_cures(setup, ON_CHAIN)
     assert advice in cure
+
+
+@pytest.mark.parametrize("pruning", Pruning)
+async def test_node_without_a_projects_logs_is_named_with_the_reth_setting(
+    market: TestMarket, anvil: Anvil, tmp_path: Path, pruning: Pruning
+) -> None:
+    project_id = await market.owner_market.create_project(make_params())
+    assert "has those of block" in await check_logs(build_setup(market, market.rpc, tmp_path))
+
+    head = await market.tasks.fetch_block_number()
+    async with serve_pruned(anvil.url, head, pruning) as node, HttpRpc([node.url]) as rpc:
+        setup = build_setup(market, rpc, tmp_path)
+        with pytest.raises(Retry, match=r"pruned.*--prune\.receipts\.before"):
+            await check_logs(setup)
+        if pruning is Pruning.ERROR:
+            with pytest.raises(Retry, match="pruned"):
+                await wait_for_project_open(setup.reader, project_id)
 
 
 async def test_every_check_blames_a_missing_key(market: TestMarket, tmp_path: Path) -> None:

@@ -18,7 +18,6 @@ from zarathustra.chain.calls import fetch_head, fetch_header
 from zarathustra.chain.events.logs import (
     FIRST_SPAN,
     MAX_SPAN,
-    PRUNED,
     Log,
     LogFilter,
     Pace,
@@ -124,7 +123,7 @@ class _Archive:
         async for span in scan_spans(self._rpc, log_filter, self._deployed_at, BlockNumber(last)):
             if span.logs:
                 return
-        raise HistoryPruned(PRUNED, first=self.next)
+        raise HistoryPruned(first=self.next)
 
     async def _load(self, path: Path) -> None:
         try:

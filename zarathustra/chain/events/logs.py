@@ -11,7 +11,7 @@ from dataclasses import dataclass, replace
 from typing import Any, Final, NamedTuple
 
 from zarathustra.chain.events.blooms import may_contain_any
-from zarathustra.chain.nodes.answers import HistoryPruned, Refused
+from zarathustra.chain.nodes.answers import KEEP_LOGS, HistoryPruned, Refused
 from zarathustra.chain.nodes.quantities import (
     format_data,
     format_quantity,
@@ -32,7 +32,6 @@ FORGET_AFTER: Final = 64  # successful ranges until a rejected length is tried a
 SHORTEST_CUT: Final = 100  # no known provider silently truncates a response with fewer logs
 MAX_TIMEOUTS: Final = 3  # consecutive timeouts before a scan gives up
 TIMEOUT_DIVISOR: Final = 16  # of a private chain's range, so that MAX_TIMEOUTS reduce a year to 2,000 blocks
-PRUNED: Final = "node has pruned the logs of old blocks; use one that keeps them"
 
 _NARROWING: Final = frozenset({Reason.RPC_ERROR, Reason.RPC_TIMEOUT})
 # Matches "Please specify an address in your request". A false match only disables the pruning probe for a while.
@@ -193,7 +192,8 @@ def build_range_call(
     def parse(answer: Any) -> tuple[Log, ...]:
         logs = _parse_logs(answer, log_filter, lambda log: first <= log.block_number <= last)
         if expected is not None and not logs:
-            raise Retry(Reason.RPC_ERROR, f"node lacks {expected}", block=first)
+            cause = f"node lacks {expected}, because of a reorg or because it has pruned that block"
+            raise Retry(Reason.RPC_ERROR, f"{cause}. {KEEP_LOGS}", block=first)
         return tuple([log for log in logs if not log.is_removed])
 
     span = {"fromBlock": format_quantity(first), "toBlock": format_quantity(last)}
@@ -213,7 +213,7 @@ def _build_pruning_probe(witness: BlockHash, first: BlockNumber) -> Call:
 
     def parse(answer: Any) -> None:
         if answer in (None, []):
-            raise HistoryPruned(PRUNED, first=first)
+            raise HistoryPruned(first=first)
 
     return Call("eth_getLogs", ({"blockHash": format_data(witness)},), parse)
 
@@ -244,7 +244,7 @@ def _build_has_logs_call(number: BlockNumber, last: BlockNumber) -> Call:
         if answer is None and number == last:  # part of a split batch has reached a node that lags
             raise Retry(Reason.STALE_HEAD, "node lacks the last block of a range", number=number)
         if answer is None:
-            raise HistoryPruned(PRUNED, first=number)
+            raise HistoryPruned(first=number)
         bloom = answer.get("logsBloom") if isinstance(answer, dict) else None
         if bloom is None or not any(parse_data(bloom)):
             return None

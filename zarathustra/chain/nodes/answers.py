@@ -19,6 +19,10 @@ from zarathustra.system.retry_after import parse_retry_after
 REVERT_CODE: Final = 3  # geth, reth, anvil: "execution reverted", with the revert data in `data`
 VM_ERROR_CODE: Final = -32015  # Nethermind: the revert data is embedded in the text of `data`
 PRUNED_CODE: Final = 4444  # geth, reth, Nethermind: the logs, receipt or state are no longer stored
+KEEP_LOGS: Final = (
+    "Use an RPC node that keeps older logs. `reth --full` keeps 10,064 blocks, unless you sync it with "
+    "--prune.receipts.before and the block in which the network was deployed"
+)
 TOO_MANY_REQUESTS: Final = 429  # an HTTP status, which some providers also use as a JSON-RPC error code
 REFUSING_STATUSES: Final = frozenset({400, 413})  # with a non-JSON body: the range or batch is too large
 ACCESS_ERRORS: Final = {  # by HTTP status, for a response that is not JSON-RPC
@@ -122,6 +126,11 @@ class Refused(Retry):
 class HistoryPruned(Refused):
     """A node has pruned the logs, receipts or state of a requested block. It may still serve newer blocks."""
 
+    has_own_remedy = True
+
+    def __init__(self, cause: str = "the node has pruned the logs of old blocks", **details: object) -> None:
+        super().__init__(f"{cause}. {KEEP_LOGS}", **details)
+
 
 def build_body(calls: Sequence[Call]) -> Any:
     """Build a JSON-RPC request body: an object for one call, or a list for a batch."""
@@ -198,7 +207,7 @@ def build_error(error: Any) -> ZarathustraError:
     if code in {REVERT_CODE, VM_ERROR_CODE} or _REVERT_WORD.search(message):
         return CallReverted(message, _read_revert_data(details.get("data")))
     if code == PRUNED_CODE:
-        return HistoryPruned(f"{message}; use a node that keeps older blocks", code=code)
+        return HistoryPruned(f"the node has pruned old blocks: {message}", code=code)
     if code == TOO_MANY_REQUESTS or (_RATE_WORDS.search(message) and not _CALL_WORDS.search(message)):
         return RateLimited(message, None, code=code)
     if _TIMEOUT_WORDS.search(message):

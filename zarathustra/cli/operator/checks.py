@@ -16,6 +16,7 @@ from zarathustra.chain.awaited_keys import KeylessWins
 from zarathustra.chain.calls import fetch_head
 from zarathustra.chain.deployments.addresses import format_address
 from zarathustra.chain.deployments.wiring import validate_deployment
+from zarathustra.chain.events.logs import LogFilter, scan_spans
 from zarathustra.chain.events.search import EventSearch
 from zarathustra.chain.gas_budget import LOW_TASKS, MIN_TASKS, fetch_gas_prices
 from zarathustra.chain.nodes.answers import HistoryPruned, Refused
@@ -27,8 +28,9 @@ from zarathustra.cli.operator.restaking import describe_restaking
 from zarathustra.core.errors import Invalid, Retry, ZarathustraError
 from zarathustra.core.formatting.amounts import format_ether
 from zarathustra.core.gas_costs import CERTIFICATE, KEEPER_CALL, format_gas_price
+from zarathustra.core.project import FIRST_MARKET
 from zarathustra.core.reasons import Reason
-from zarathustra.core.types import Address, OperatorId
+from zarathustra.core.types import Address, BlockNumber, OperatorId
 from zarathustra.formats.architecture import CPU
 from zarathustra.formats.engines import find_engine
 from zarathustra.formats.sealed_model import derive_operator_key
@@ -49,6 +51,7 @@ MAX_HEAD_SECONDS: Final = 300  # same as the services' MAX_HEAD_SECONDS
 MAX_AHEAD_SECONDS: Final = 120  # deadlines count blocks; only logins and TLS certificates need the clock
 MIN_FREE_BYTES: Final = 1 << 30  # room for years of votes, and the aggregator's table
 MAX_KEYLESS_BLOCKS: Final = 300  # as for the alert WinnerKeyMissing; 100 keepers take 200 blocks for their turns
+OLD_BLOCKS: Final = 20_000  # twice what `reth --full` keeps, and less than most projects last
 ANSWER_SECONDS: Final = 10.0
 BASES_SECONDS: Final = 300.0  # an evaluator that has just started first hashes their files
 GAS_PER_TASK: Final = {"signing": CERTIFICATE, "keeper": KEEPER_CALL}  # in the order of `KeyFolder.gas_accounts`
@@ -61,6 +64,7 @@ RESTORE_KEYS: Final = (
 )
 CORRECT_KAFKA: Final = "Start your broker, or correct KAFKA_BOOTSTRAP_SERVERS and the other KAFKA_… variables."
 CORRECT_NODE: Final = "Correct ETH_RPC_URLS, or rpc_urls in the network file."
+REPLACE_NODE: Final = "Put a node that keeps those logs into ETH_RPC_URLS, or rpc_urls in the network file."
 NOT_CHECKED: Final = "This check could not run. Fix the other problems first, and run this command again."
 # Any check that reads the chain can meet these failures, which say nothing about what it checks.
 NODE_CURES: Final = {
@@ -145,7 +149,7 @@ class Check:
 
 def _find_node_cure(error: ZarathustraError) -> str | None:
     if isinstance(error, HistoryPruned):
-        return "Use an RPC node that keeps recent logs."
+        return REPLACE_NODE
     if error.message == WRONG_CHAIN:
         return CORRECT_NODE
     is_refused = isinstance(error, Refused)  # its reason can be LOW_BALANCE, although no account of ours is involved
@@ -176,6 +180,19 @@ async def check_markets(setup: Setup) -> str:
         raise Invalid(Reason.UNKNOWN_MARKET, f"the deployment file lacks market {', '.join(map(str, missing))}")
     markets = ", ".join(f"market {number}" for number in setup.reader.deployment.markets)
     return f"none is missing from the deployment file ({markets})"
+
+
+async def check_logs(setup: Setup) -> str:
+    """Check that a node has the logs that name a project's files, for today's projects and for those that get old."""
+    reader = setup.reader
+    head = (await fetch_head(reader.rpc)).number
+    oldest = BlockNumber(min(head, max(reader.deployment.deployed_at, head - OLD_BLOCKS)))
+    market = reader.deployment.markets[FIRST_MARKET]
+    creations = LogFilter((market.address,), (market.abi.get_event("ProjectCreated").hash,))
+    await anext(scan_spans(reader.rpc, creations, oldest, oldest))
+    if unfinished := await reader.market.fetch_unfinished_ids():
+        oldest = min(oldest, (await reader.market.fetch_project(unfinished[0])).created_at)
+    return f"the node has those of block {oldest:,}"
 
 
 async def check_clock(setup: Setup) -> str:
@@ -457,6 +474,7 @@ CHECKS: Final = (
         "Get the network's current file, and restart every service with it.",
         (Reason.UNKNOWN_MARKET,),
     ),
+    Check("logs", check_logs, REPLACE_NODE, (Reason.RPC_ERROR,)),
     Check("clock", check_clock, "Synchronize the clock, for example with chrony.", (Reason.WRONG_CLOCK,)),
     Check(
         "registration",

@@ -1,6 +1,7 @@
 """Polls the chain until a project opens, or until a submission can be revealed or is final.
 
-RPC outages are retried indefinitely. Use `asyncio.timeout` to limit a wait.
+RPC outages are retried indefinitely. Use `asyncio.timeout` to limit a wait. Pruned logs never come back, so
+HistoryPruned ends the wait.
 """
 
 import asyncio
@@ -8,6 +9,7 @@ from collections.abc import AsyncIterator, Awaitable, Callable
 from typing import Final
 
 from zarathustra.chain.calls import fetch_head
+from zarathustra.chain.nodes.answers import HistoryPruned
 from zarathustra.core.errors import Retry
 from zarathustra.core.project import Project, ProjectStatus, Submission, SubmissionStatus
 from zarathustra.core.types import ProjectId, SubmissionIndex
@@ -61,6 +63,8 @@ async def _poll_until[T](fetch: Callable[[], Awaitable[T]], is_done: Callable[[T
     is_answered = True
     while True:
         answer = await anext(answers)
+        if isinstance(answer, HistoryPruned):
+            raise answer
         if not isinstance(answer, Retry):
             if is_done(answer):
                 return answer

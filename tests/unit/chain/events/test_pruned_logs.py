@@ -34,7 +34,7 @@ async def test_window_starts_at_the_oldest_logs_of_the_node_only_if_asked_to(old
     node = build_node()
     node.prune_logs(before=oldest)
     assert await read(LogWindow(node.rpc, CHANGES, skips_pruned=True), node) == [n for n in BLOCKS if n >= oldest]
-    with pytest.raises(HistoryPruned, match="use a node that keeps"):
+    with pytest.raises(HistoryPruned, match=r"pruned.*--prune\.receipts\.before"):
         await read(LogWindow(node.rpc, CHANGES), node)
 
 

@@ -11,7 +11,6 @@ from tests.kit.chain.deployment import DEPLOYMENT
 from tests.kit.chain.fake import build_stored_project
 from tests.kit.chain.fake_rpc import FakeRpc
 from zarathustra.chain.events.file_events import EventCursor
-from zarathustra.chain.events.logs import PRUNED
 from zarathustra.chain.nodes.answers import HistoryPruned
 from zarathustra.chain.stored import StoredProject
 from zarathustra.core.errors import Retry
@@ -61,7 +60,7 @@ class World:
             return ["another contract's log"]
         first, last = int(query["fromBlock"], 16), int(query["toBlock"], 16)
         if first < self.oldest_log:
-            raise HistoryPruned(PRUNED)
+            raise HistoryPruned
         return [
             build_log(SubmissionRevealed(self.project_id, SubmissionIndex(1), cid), block)
             for block, cid in self.reveals

@@ -13,6 +13,9 @@ from multiprocessing.connection import Connection
 from multiprocessing.process import BaseProcess
 from pathlib import Path
 
+import pytest
+
+from tests.kit.sandbox.templates import FOLDER_VARIABLE, use_templates
 from zarathustra.cli.main import main
 
 FORKS = multiprocessing.get_context("forkserver")
@@ -72,6 +75,8 @@ def _run(
     os.chdir(folder)
     os.environ.clear()
     os.environ.update(environment)
+    if FOLDER_VARIABLE in environment:
+        use_templates(pytest.MonkeyPatch())
     signal.signal(signal.SIGINT, signal.default_int_handler)  # a script's background job would ignore it
     sys.argv = ["zarathustra", *arguments]
     sys.stdout = sys.__stdout__ = open(os.dup2(out.fileno(), 1), "w", buffering=1, encoding="utf-8")  # noqa: SIM115

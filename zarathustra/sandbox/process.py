@@ -203,14 +203,7 @@ async def start_sandboxed(
         environment = {**environment, SECCOMP_ONLY_VARIABLE: "1"}
     ours, theirs = socket.socketpair()
     with theirs:
-        process = await asyncio.create_subprocess_exec(
-            interpreter, "-B", "-s", "-m", module, str(theirs.fileno()), str(os.getpid()),
-            env=environment,
-            cwd=PACKAGE_ROOT,
-            stdin=DEVNULL,
-            stdout=DEVNULL,
-            pass_fds=(theirs.fileno(),),
-        )  # fmt: skip
+        process = await _spawn(interpreter, module, environment, theirs)
     link = Link(await asyncio.open_unix_connection(sock=ours))
     jailed = SandboxedProcess(process, ours, link)
     greeting = b""
@@ -223,3 +216,14 @@ async def start_sandboxed(
         if not greeting:  # also on cancellation
             await jailed.kill()
     return jailed, greeting
+
+
+async def _spawn(interpreter: str, module: str, environment: Mapping[str, str], connection: socket.socket) -> Process:
+    return await asyncio.create_subprocess_exec(
+        interpreter, "-B", "-s", "-m", module, str(connection.fileno()), str(os.getpid()),
+        env=environment,
+        cwd=PACKAGE_ROOT,
+        stdin=DEVNULL,
+        stdout=DEVNULL,
+        pass_fds=(connection.fileno(),),
+    )  # fmt: skip

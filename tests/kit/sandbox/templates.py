@@ -97,7 +97,7 @@ def _launch_templates(launcher: socket.socket, cleanup: ExitStack) -> NoReturn:
     while True:
         message, (requests,), _, _ = socket.recv_fds(launcher, MAX_MESSAGE_BYTES, 1)
         module, environment = json.loads(message)
-        started = subprocess.Popen(
+        started = subprocess.Popen(  # noqa: S603
             [sys.executable, "-B", "-s", "-m", template.__name__, str(requests), str(os.getpid()), module],
             env=environment,
             cwd=process.PACKAGE_ROOT,

@@ -138,7 +138,7 @@ def test_saved_split_matches_a_query_without_a_fixed_order(tmp_path):
     "extra",
     [
         {"walk": pd.to_timedelta(np.arange(500) % 50, "min")},
-        {"rooms": ["1,5", "2,5"] * 250},
+        {"rooms": [f"{number % 100},5" for number in range(500)]},
         {"floor": list("12345") * 100, "tags": [["quiet"]] * 500, "tenant": [[{}]] * 500},
         {"tenant ": "a second column with this name"},
     ],
@@ -147,7 +147,7 @@ def test_saved_split_matches_a_query_without_a_fixed_order(tmp_path):
 def test_saved_table_gives_the_same_training_values(tmp_path, extra):
     table = make_rents(500).assign(area=lambda rents: rents.area + 1.125, **extra)
     init_competition(tmp_path / "a", table, MODELS)
-    init_competition(tmp_path / "b", tmp_path / "a.split.csv", MODELS)
+    init_competition(tmp_path / "b", next(tmp_path.glob("a.split.*")), MODELS)
     pd.testing.assert_frame_equal(
         *(read_training(tmp_path / one).sort_values("area", ignore_index=True) for one in "ab")
     )

@@ -401,6 +401,7 @@ async def test_visitor_without_a_wallet_gets_a_score_and_collects_the_prize_late
         signing_in = await visitor.tab.inner_text("main")
         await visitor.follow("Show my entries and winnings")
         await visitor.inspect("Withdraw your balance")
+        assert await visitor.tab.locator("dt:text-is('Result') + dd").all_inner_texts() == ["Verified winner"]
         assert await visitor.tab.locator(".todo button:visible").all_inner_texts() == ["Withdraw for free"]
         await visitor.press("Withdraw for free")
         await visitor.tab.get_by_label("Send to").fill(f"0x{WALLET.hex()}")

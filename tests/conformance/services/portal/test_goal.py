@@ -150,7 +150,7 @@ async def test_phone_and_desktop_show_the_progress_and_who_set_each_record(tmp_p
                 assert await tab.is_visible("meter")
             assert await list_violations(tab) + await list_errors(tab) == []
             if path == "/":
-                home = await tab.inner_text("main")
+                home = await tab.text_content("main")  # a phone hides the steps
                 assert "A sealed model becomes public only if it wins" in home
                 assert ("Prize, up to" in home, "halving" in home) == (True, False)
         assert await tab.locator("#money .scroll").evaluate("table => table.scrollWidth <= table.clientWidth")

@@ -16,6 +16,7 @@ from pathlib import Path
 import pytest
 
 from tests.kit.sandbox.templates import FOLDER_VARIABLE, use_templates
+from tests.kit.signing.cheap_keystores import lower_keystore_cost
 from zarathustra.cli.main import main
 
 FORKS = multiprocessing.get_context("forkserver")
@@ -75,8 +76,10 @@ def _run(
     os.chdir(folder)
     os.environ.clear()
     os.environ.update(environment)
+    patch = pytest.MonkeyPatch()
+    lower_keystore_cost(patch)
     if FOLDER_VARIABLE in environment:
-        use_templates(pytest.MonkeyPatch())
+        use_templates(patch)
     signal.signal(signal.SIGINT, signal.default_int_handler)  # a script's background job would ignore it
     sys.argv = ["zarathustra", *arguments]
     sys.stdout = sys.__stdout__ = open(os.dup2(out.fileno(), 1), "w", buffering=1, encoding="utf-8")  # noqa: SIM115

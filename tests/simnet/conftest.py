@@ -1,6 +1,7 @@
 """Fixtures for simnet tests, which run in simulated time on a shared chain that is reset for each run."""
 
 from collections.abc import AsyncIterator, Callable, Iterator, Mapping
+from functools import cache
 
 import pytest
 
@@ -8,10 +9,22 @@ from tests.kit.simnet.net import Simnet
 from tests.kit.simnet.run import open_simnet
 from tests.kit.simnet.stage import Stage, open_for_tests
 from tests.kit.simulated_time import SimulatedLoop
+from zarathustra.system.recursion_limit import preserve_recursion_limit
 
 
 def pytest_asyncio_loop_factories() -> Mapping[str, Callable[[], SimulatedLoop]]:
     return {"simulated": SimulatedLoop}
+
+
+@pytest.fixture(scope="session", autouse=True)
+def cached_key_derivation() -> Iterator[None]:
+    """Run scrypt once for each keystore. Every start of a service decrypts the same few files."""
+    with preserve_recursion_limit():
+        from eth_keyfile import keyfile
+
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(keyfile, "_scrypt_hash", cache(keyfile._scrypt_hash))
+        yield
 
 
 @pytest.fixture(scope="session")

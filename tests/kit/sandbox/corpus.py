@@ -103,7 +103,7 @@ PORTABLE = {
     "be_called_otherwise": "check(libc.prctl(15, b'kworker', 0, 0, 0))",
     "machine_name": "os.uname()",
     # Memory
-    "memory_bomb": "x = [bytearray(64 << 20) for _ in range(bomb)]",
+    "memory_bomb": "x = [bytes(64 << 20) for _ in range(bomb)]",  # the limits count untouched pages too
     "mapping_bomb": "x = [mmap.mmap(-1, 64 << 20) for _ in range(bomb)]",
     "shellcode_page": "mmap.mmap(-1, 4096, prot=mmap.PROT_WRITE | mmap.PROT_EXEC)",
     "executable_page": "check(libc.mprotect(page(), 4096, 5))",

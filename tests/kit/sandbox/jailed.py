@@ -5,6 +5,7 @@ import faulthandler
 import os
 import signal
 import socket
+import warnings
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass
@@ -55,7 +56,8 @@ def run_jailed(
 def serve_in_fork(serve: Callable[[int], object]) -> Iterator[tuple[socket.socket, int]]:
     """Run `serve` in a fork for the duration of the block. Yields a socket connected to it, and its pid."""
     ours, theirs = socket.socketpair()
-    child = os.fork()
+    with warnings.catch_warnings(action="ignore", category=DeprecationWarning):  # the other threads only wait
+        child = os.fork()
     if child == 0:
         status = 1
         try:

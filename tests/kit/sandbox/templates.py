@@ -30,7 +30,10 @@ from zarathustra.sandbox import process
 FOLDER_VARIABLE = "TEST_SANDBOX_TEMPLATES"  # the folder of the templates' sockets, for forked commands
 LAUNCHER = "launcher"  # the socket in that folder that takes requests for new templates
 MAX_MESSAGE_BYTES = 65_536
-REAL_STARTS = ("tests/sandbox/sandbox/", "tests/sandbox/scoring/")
+REAL_STARTS = (
+    "tests/sandbox/sandbox/",
+    *(f"tests/sandbox/scoring/test_{name}" for name in ("owner_code", "pool", "scorer", "worker")),
+)
 MODULES = frozenset(  # the CUDA worker is left out, because a driver does not survive a fork
     {
         "zarathustra.scoring.worker",

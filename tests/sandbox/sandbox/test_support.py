@@ -51,7 +51,9 @@ def test_server_is_refused_before_anything_is_written(command, settings, tmp_pat
     assert list(tmp_path.iterdir()) == []
 
 
-@pytest.mark.parametrize(("option", "warns"), [("", True), ("--other-server", False)])
+@pytest.mark.parametrize(
+    ("option", "warns"), [("", True), pytest.param("--other-server", False, marks=pytest.mark.slow)]
+)
 def test_network_folder_is_written_with_a_warning(option, warns, tmp_path):
     done = run_without_landlock(f"{CREATE} {option}", tmp_path)
     assert (done.returncode, "Landlock" in done.stderr) == (0, warns)

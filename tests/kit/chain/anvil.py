@@ -14,7 +14,7 @@ from zarathustra.runtime.stopping import pause
 
 POLL_S = 0.01
 MINED_AT_ONCE = 200
-KEPT_STATES = 500  # for every anvil that is reorganized; as many as it has in memory by default
+KEPT_STATES = 500  # for an anvil that is reorganized; as many as it has in memory by default
 ROLLED_BACK_AT_ONCE = 10
 REORGANISABLE_BLOCKS = 8  # on the fixture's chain; twice its slots per epoch
 

@@ -22,8 +22,9 @@ from zarathustra.chain.contract_releases import NEWEST, Release
 from zarathustra.chain.deployments.deployment import DeploymentRecord
 from zarathustra.chain.nodes.rpc import HttpRpc
 
-# Reverted blocks count towards KEPT_STATES too, so a chain is replaced before a test can lose a state that it needs.
-MAX_MINED_BLOCKS = 300
+SHARED_STATES = 2_000  # each takes 150 KB, and a new chain more than a CPU second
+# Reverted blocks count towards SHARED_STATES too, so a chain is replaced before a test can lose a state that it needs.
+MAX_MINED_BLOCKS = SHARED_STATES - 200
 
 
 @dataclass
@@ -38,7 +39,7 @@ class SharedChain:
 
     @classmethod
     async def start(cls, release: Release, folder: Path) -> SharedChain:
-        anvil = build_anvil(folder)
+        anvil = build_anvil(folder, kept_states=SHARED_STATES)
         await anvil.start()
         async with HttpRpc([anvil.url]) as rpc:
             record = await (deploy_record(rpc) if release is NEWEST else deploy_release(rpc, release))
@@ -82,8 +83,8 @@ class SharedChains:
             self._runner.run(chain.anvil.stop())
 
 
-def build_anvil(folder: Path) -> Anvil:
-    return Anvil(slots_in_an_epoch=REORGANISABLE_BLOCKS // 2, kept_states=KEPT_STATES, log_file=folder / "anvil.log")
+def build_anvil(folder: Path, *, kept_states: int = KEPT_STATES) -> Anvil:
+    return Anvil(slots_in_an_epoch=REORGANISABLE_BLOCKS // 2, kept_states=kept_states, log_file=folder / "anvil.log")
 
 
 @pytest.fixture(scope="session")

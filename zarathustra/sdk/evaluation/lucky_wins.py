@@ -1,7 +1,7 @@
 """Estimates what a model that is no better than the champion earns by luck, in a project with a goal."""
 
 from collections.abc import Callable, Sequence
-from functools import partial
+from functools import partial, reduce
 from typing import Final, NamedTuple
 
 import numpy as np
@@ -66,7 +66,7 @@ def estimate_luck(baseline: Sequence[Micro], rounds: int, pay: Pay) -> Luck:
     """Bootstrap tests of `rounds` rounds from the scores of the baseline's rounds."""
     scores = np.array([*baseline, pool_scores(baseline)])
     first, second = np.random.default_rng(0).integers(len(baseline), size=(2, TRIES, rounds))
-    steady = np.full_like(first, len(baseline))
+    steady = np.full((1, rounds), len(baseline))
     estimate_pay = partial(_estimate_pay, scores, pay)
     return Luck(estimate_pay(first, second), max(estimate_pay(first, steady), estimate_pay(steady, first)))
 
@@ -80,14 +80,20 @@ def to_losses(scores: Array) -> Array:
 def find_leads(champion: Array, challenger: Array) -> Array:
     """Return the indices of the tests, given as rows of round losses, in which the challenger leads on every half."""
     batches, size, deciding = get_batching(champion.shape[1])
-    leads = (champion - challenger).reshape(-1, batches, size).sum(axis=2)
-    return np.flatnonzero(np.sort(leads, axis=1)[:, :deciding].sum(axis=1) > 0)
+    differences = (champion - challenger).reshape(-1, batches, size)
+    leads = reduce(np.add, np.moveaxis(differences, 2, 0))  # `sum` is several times slower on so short an axis
+    leads.sort(axis=1)
+    return np.flatnonzero(leads[:, :deciding].sum(axis=1) > 0)
 
 
 def _estimate_pay(scores: Array, pay: Pay, champion: Array, challenger: Array) -> int:
-    """Return the mean reward of some tests. Each row of `champion` and `challenger` picks a test's `scores`."""
+    """Return the mean reward of some tests. Each row of `champion` and `challenger` picks a test's `scores`.
+
+    A single row stands for all tests.
+    """
     losses = to_losses(scores)
     wins = find_leads(losses[champion], losses[challenger])
+    champion, challenger = np.broadcast_arrays(champion, challenger)
     priced = ((scores[champion[win]].tolist(), scores[challenger[win]].tolist()) for win in wins[:PRICED_WINS])
     rewards = [pay(compute_proven_gain(*test)) for test in priced]
     return sum(rewards) * len(wins) // (len(rewards) * len(champion)) if rewards else 0

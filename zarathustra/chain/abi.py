@@ -250,6 +250,7 @@ def describe_revert(data: bytes) -> ContractError:
     return ContractError(entry.name, "(" + ", ".join(map(_format_argument, values)) + ")")
 
 
+@cache
 def to_snake_case(name: str) -> str:
     """Convert camel case to snake case: `taskId` → `task_id`."""
     return re.sub(r"(?<=[a-z0-9])(?=[A-Z])", "_", name).lower()

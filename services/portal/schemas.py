@@ -668,6 +668,7 @@ class SubmissionStory:
     reason: Annotated[Why | None, Meta(description="Why the operators could not score it, as the report says.")] = None
     claim: Annotated[Claim | None, Meta(description="In a competition, the claim that it verifies.")] = None
     miss: Annotated[str, Meta(description="Why a model of a continuous project was not paid, or empty.")] = ""
+    reduction: Annotated[str, Meta(description="Why a winner got less than the price of its gain, or empty.")] = ""
 
 
 @dataclass(frozen=True)

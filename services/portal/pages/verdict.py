@@ -8,9 +8,8 @@ from services.portal.pages.metric import Metric, find_metric
 from services.portal.pages.plot import ON_CHAIN, Mark
 from services.portal.projection.reads.story import explain_submission
 from services.portal.schemas import Claim, Project, Submission, SubmissionStory, Terms
-from services.portal.tokens import format_token_amount, get_token
+from services.portal.tokens import format_token_amount
 from zarathustra.core.project import RewardRule
-from zarathustra.formats.cap_texts import explain_reduction
 from zarathustra.formats.gain_texts import explain_paid_gain
 from zarathustra.formats.measures import ONE
 
@@ -98,21 +97,13 @@ def describe_verdict(story: SubmissionStory, project: Project) -> str:
     metric = replace(metric, champion=one.champion_score)
     has_goal_or_cap = metric.goal is not None or project.capped_total is not None
     if has_goal_or_cap and one.index and one.outcome == "IMPROVED":
-        return _describe_goal_win(one, project, metric)
+        return _describe_goal_win(one, project, metric, story.reduction)
     return _describe_outcome(one, project, metric)
 
 
-def _describe_goal_win(one: Submission, project: Project, metric: Metric) -> str:
+def _describe_goal_win(one: Submission, project: Project, metric: Metric, reduction: str) -> str:
     champion, challenger = one.champion_score or 0, one.challenger_score or 0
     won = format_token_amount(one.reward, project.token, project.unit) if one.reward else "the reward"
-    reduction = explain_reduction(
-        project.terms.rewards,
-        project.ledger,
-        score=challenger,
-        gain=one.gain_lower_bound or 0,
-        reward=int(one.reward or 0),
-        token=get_token(project),
-    )
     change = metric.measure.format_change(champion, challenger)
     earlier = explain_paid_gain(
         metric.measure, champion=champion, challenger=challenger, bound=one.gain_lower_bound or 0

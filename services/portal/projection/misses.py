@@ -8,8 +8,9 @@ from services.portal.tokens import get_token
 from zarathustra.core.events import SubmissionReturned
 from zarathustra.core.formatting.explanations import classify_refused_win, explain_refused_win, explain_returned
 from zarathustra.core.outcomes import Outcome
-from zarathustra.core.rewards import Ledger, compute_unpaid
+from zarathustra.core.rewards import Ledger, compute_reward, compute_unpaid
 from zarathustra.core.types import ProjectId, SubmissionIndex, Wei
+from zarathustra.formats.cap_texts import explain_reduction
 from zarathustra.formats.gain_texts import explain_miss
 
 
@@ -34,8 +35,7 @@ def explain_unpaid_model(submission: Submission, project: Project, champions: It
         return ""
     bound, terms = submission.gain_lower_bound or 0, project.terms.rewards
     if submission.price is not None and bound >= terms.min_gain:
-        paid = sum(int(win.reward or 0) for win in champions if win.index < submission.index)
-        unpaid = compute_unpaid(terms, Ledger(project.baseline_score or 0, paid), submission.challenger_score or 0)
+        unpaid = _compute_unpaid_before(submission, project, champions)
         price, token = int(submission.price), get_token(project)
         return explain_refused_win(terms, gain=bound, price=price, token=token, unpaid=unpaid, price_name="price")
     is_unit_known = project.champion_value is not None
@@ -46,6 +46,23 @@ def explain_unpaid_model(submission: Submission, project: Project, champions: It
         bound=bound,
         min_gain=terms.min_gain,
     )
+
+
+def explain_reduced_win(submission: Submission, project: Project, champions: Iterable[Submission]) -> str:
+    """Say whether the cap or the pool reduced a winner's reward; empty if neither did."""
+    if submission.reward is None:
+        return ""
+    terms, gain, reward = project.terms.rewards, submission.gain_lower_bound or 0, int(submission.reward)
+    worth = compute_reward(terms, gain, unpaid=_compute_unpaid_before(submission, project, champions))
+    is_pool_limited = project.pays_remainder and reward < worth
+    return explain_reduction(terms, gain=gain, reward=reward, is_pool_limited=is_pool_limited, token=get_token(project))
+
+
+def _compute_unpaid_before(submission: Submission, project: Project, champions: Iterable[Submission]) -> Wei | None:
+    """Return what the cap had left for a model at its verdict."""
+    paid = sum(int(win.reward or 0) for win in champions if win.index < submission.index)
+    ledger = Ledger(project.baseline_score or 0, paid)
+    return compute_unpaid(project.terms.rewards, ledger, submission.challenger_score or 0)
 
 
 def _explain_return(submission: Submission, returned: Return, project: Project) -> str:

@@ -11,11 +11,9 @@ from zarathustra.formats.measures import Measure
 TERMS = RewardSchedule(RewardRule.CAPPED, reward_rate=1, max_reward=1_000)  # the allowance is 100
 
 
-@pytest.mark.parametrize(
-    ("reserved", "reason"), [(40, "only what was left in the pool"), (41, "The cap reduced"), (None, "The cap reduced")]
-)
-def test_reduced_reward_names_its_cause(reserved, reason):
-    assert reason in explain_reduction(TERMS, gain=420, reward=40, reserved=reserved, token=ETH)
+@pytest.mark.parametrize(("is_pool_limited", "reason"), [(True, "left in the pool"), (False, "The cap reduced")])
+def test_reduced_reward_names_its_cause(is_pool_limited, reason):
+    assert reason in explain_reduction(TERMS, gain=420, reward=40, is_pool_limited=is_pool_limited, token=ETH)
 
 
 def test_nearly_empty_pool_is_not_taken_for_overpaid_progress():

@@ -317,8 +317,9 @@ async def _explain_reduction(
     from zarathustra.formats.cap_texts import explain_reduction  # loads numpy
 
     funds = await reader.market.fetch_task_funds(project_id, submission.k)
-    gain, reserved = submission.gain_lower_bound, funds.reserved if funds else None
-    return explain_reduction(project, gain=gain, reward=reward.amount, reserved=reserved, token=reward.token)
+    is_pool_limited = funds is not None and reward.amount == funds.reserved
+    gain, amount = submission.gain_lower_bound, reward.amount
+    return explain_reduction(project, gain=gain, reward=amount, is_pool_limited=is_pool_limited, token=reward.token)
 
 
 async def _fetch_reason(reader: Reader, report_cid: Cid) -> Reason | None:

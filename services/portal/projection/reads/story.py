@@ -9,7 +9,7 @@ from sqlalchemy import RowMapping, and_, func, select
 from sqlalchemy.ext.asyncio import AsyncConnection
 
 from services.portal.projection.history import read_events
-from services.portal.projection.misses import explain_unpaid_model, is_miss
+from services.portal.projection.misses import explain_reduced_win, explain_unpaid_model, is_miss
 from services.portal.projection.money import find_lost_bond
 from services.portal.projection.reads.fees import GetRelease
 from services.portal.projection.reads.forecast import read_forecast
@@ -65,6 +65,7 @@ async def read_story(
         submission=submission,
         explanation=explanation,
         miss=miss,
+        reduction=await _read_reduction(connection, submission, project),
         timeline=_describe_steps(steps),
         votes=tuple(vote for one in seen if (vote := _describe_vote(one)) is not None),
         report_cid=reports[-1] if reports else None,
@@ -72,6 +73,11 @@ async def read_story(
         reason=None if reason is None else explain(reason),
         claim=await read_claim(connection, submission),
     )
+
+
+async def _read_reduction(connection: AsyncConnection, submission: Submission, project: Project) -> str:
+    champions = await list_champions(connection, project.project_id) if submission.reward else ()
+    return explain_reduced_win(submission, project, champions)
 
 
 async def read_miss(connection: AsyncConnection, submission: Submission, project: Project) -> str:

@@ -45,7 +45,7 @@ from zarathustra.starter_kit.prize import ANY_GAIN, FULL_GAIN, GUARANTEED
 
 PRIZE: Final = Wei(10**18)
 GAINS: Final = (0, 0.01, 0.025, 1)  # the limits of the groups of honest entrants
-LINE: Final = "{:<19}{:<23}{:>7}{:>7}" + "{:>13}" * 5
+LINE: Final = "{:<27}{:<23}{:>7}{:>7}" + "{:>13}" * 5
 
 
 @dataclass(frozen=True)

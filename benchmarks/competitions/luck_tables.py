@@ -43,7 +43,8 @@ class Table:
 
     @property
     def label(self) -> str:
-        return f"{self.target}-by-time" if self.is_by_time else self.target
+        label = f"{self.name}.{self.target}"
+        return f"{label}-by-time" if self.is_by_time else label
 
 
 def select_delays(flights: Any) -> Any:
@@ -73,6 +74,10 @@ OTHER_TABLES: Final = (
     Table("Ecdat", "BudgetFood", "wfood"),
     Table("ggplot2movies", "movies", "rating", lambda rows: rows[[*MOVIE, "rating"]]),
     Table("carData", "MplsStops", "personSearch", lambda rows: rows[[*STOP, "personSearch"]], has_classes=True),
+    # The next three also had to have three entrants with a true gain above 1 %. The first three candidates did.
+    Table("dslabs", "movielens", "rating", lambda rows: rows.drop(columns=["title", "genres", "timestamp"])),
+    Table("sampleSelection", "nlswork", "ln_wage"),
+    Table("DAAG", "nassCDS", "dead", lambda rows: rows.drop(columns=["caseid", "injSeverity"]), has_classes=True),
 )
 
 

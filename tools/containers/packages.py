@@ -8,6 +8,7 @@ from tempfile import TemporaryDirectory
 from typing import Final
 
 from tools.manual.programs import fill_npm_cache
+from tools.models import install_packages
 from tools.paths import ROOT
 from tools.real_parts import install_conda, install_python
 
@@ -39,6 +40,7 @@ def fetch_packages() -> None:
         options = (f"--relocate-prefix={prefix}", "--always-copy")
         install_conda(Path(f"{BASE_ROOT}{prefix}"), (*options, f"python={version}"), "python")
     install_conda(PROGRAMS.parent, CONDA_PACKAGES, "caddy")
+    install_packages()  # the tests' users train with these, inside the node's network
     _fetch_build_packages(ROOT, Path(sys.base_prefix, "bin", "python3"))  # the virtual environment has no pip
     with TemporaryDirectory() as source:
         run("git", "-C", ROOT, "archive", f"--output={source}/source.tar", PREVIOUS_RELEASE, "locks", "tools/manual")

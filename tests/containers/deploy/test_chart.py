@@ -1,8 +1,9 @@
 """Tests of the Helm chart's test network on a real cluster. They share one release, but each can run alone."""
 
+import base64
 import json
 from collections.abc import Iterator
-from contextlib import ExitStack
+from contextlib import ExitStack, contextmanager
 from dataclasses import replace
 from pathlib import Path
 
@@ -11,6 +12,7 @@ import pytest
 from devnet.contributor import open_account
 from devnet.demo import TERMS
 from devnet.example import load_artefacts
+from tests.kit.containers.language_model import BASE, GUEST, serve_mirror, win_with_an_adapter
 from tests.kit.containers.release import (
     ATTEMPT_BLOCKS,
     NAME,
@@ -55,9 +57,7 @@ async def test_following_the_install_notes_pays_the_user_and_opens_the_website(t
     assert "The contributor was paid: it withdrew" in output
     assert "IMPROVED" in output.split()
     assert "drop_box_failed" not in output
-    with ExitStack() as stack:
-        for service, (local, port) in FORWARDED.items():
-            stack.enter_context(forward(f"service/{NAME}-{service}", port, local=local))
+    with forward_services():
         await enter_through_the_website(tmp_path / "guest", tmp_path / "host")
 
 
@@ -107,6 +107,27 @@ async def test_validator_replicas_sharing_a_signer_vote_once(release: Release, t
     await release.pay_during(lambda: None)
     signing = "count(zarathustra_signer_signed_votes_total > 0) >= 2"  # a quorum
     wait_until_empty(lambda: not query(release.prometheus_url, signing), deadline_s=120)
+
+
+@pytest.mark.usefixtures("release")
+def test_one_setting_adds_a_base_whose_adapter_wins(tmp_path: Path) -> None:
+    with serve_mirror(tmp_path) as mirror, forward_services():
+        endpoint = json.dumps([{"name": "HF_ENDPOINT", "value": mirror}])
+        values = (f"--set=settings.BASES={BASE}", f"--set-json=baseDisk.extraEnv={endpoint}")
+        deploy("--reuse-values", "--wait-for-jobs", *values)
+        for name, content in json.loads(kubectl("get", "secret", f"{NAME}-guest", "--output=json"))["data"].items():
+            (tmp_path / name).touch(mode=0o600)
+            (tmp_path / name).write_bytes(base64.b64decode(content))
+        win_with_an_adapter(mirror, GUEST.format(tmp_path), tmp_path)
+
+
+@contextmanager
+def forward_services() -> Iterator[None]:
+    """Forward the ports that the release's notes list."""
+    with ExitStack() as stack:
+        for service, (local, port) in FORWARDED.items():
+            stack.enter_context(forward(f"service/{NAME}-{service}", port, local=local))
+        yield
 
 
 def list_crashes() -> set[tuple[str, int]]:

@@ -9,6 +9,7 @@ import pytest
 
 from devnet.contributor import collect_reward, open_account, publish_example, submit_model
 from devnet.running.ledger import fetch_events
+from tests.kit.containers.language_model import BASE, GUEST, serve_mirror, win_with_an_adapter
 from tests.kit.containers.terminal import (
     DEADLINE_S,
     IMAGE_REPOSITORY,
@@ -134,6 +135,16 @@ async def test_killing_a_broker_and_an_aggregator_during_a_task_pays_once(tmp_pa
         facts = [event.fact for event in await fetch_events(owner.reader.rpc, network.deployment)]
     assert [fact.index for fact in facts if isinstance(fact, RewardPaid) and fact.project_id == project_id] == [index]
     compose("exec", "indexer", "python", "-m", *AUDIT)
+
+
+@pytest.mark.usefixtures("first_output")
+def test_one_setting_adds_a_base_whose_adapter_wins(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    with serve_mirror(tmp_path) as mirror:
+        monkeypatch.setenv("BASES", BASE)
+        monkeypatch.setenv("HF_ENDPOINT", mirror)
+        start_demo()
+        compose("cp", "contributor:/var/lib/zarathustra/guest", str(tmp_path))
+        win_with_an_adapter(mirror, GUEST.format(tmp_path / "guest"), tmp_path)
 
 
 def start_demo(*options: str) -> str:

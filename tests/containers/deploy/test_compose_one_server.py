@@ -15,16 +15,15 @@ from tools.containers.node import ADDRESS, find_node
 from tools.containers.packages import WORK
 
 SERVER_STEPS = """
-  export ZARATHUSTRA_KEY_PASSWORD_FILE=$PWD/password
-  echo "a test's password" > password && chmod 600 password
   zarathustra network create {url} --chain private
   cd {address} && docker compose up -d --wait
   printf 'BASES=%s\\nHF_ENDPOINT=%s\\n' {base} {mirror} >> .env
   docker compose up -d --wait
 """
-SIGN_IN = """export ZARATHUSTRA_KEY_PASSWORD_FILE={home}/password
-  account=$(zarathustra config init --network {url} --allow-private-network | sed -n 's/^address *//p')
-  zarathustra network admit {home}/{address} $account
+SIGN_IN = """
+  echo "a test's password" > password && chmod 600 password
+  zarathustra config init --network {url} --allow-private-network --password-file password | tee profile
+  zarathustra network admit {home}/{address} $(sed -n 's/^address *//p' profile)
 """
 
 

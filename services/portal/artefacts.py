@@ -26,6 +26,7 @@ from services.portal.projection.tables import (
     NAMES,
     OPEN_TERMS,
     OWN_METRIC,
+    PINNED_BASE,
     PREPROCESSING,
     PROBLEM,
     REPORT,
@@ -40,6 +41,7 @@ from zarathustra.chain.token_reader import TokenReader
 from zarathustra.core.backoff import Backoff
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.reasons import Reason
+from zarathustra.formats.language_model import find_pinned_model
 from zarathustra.formats.limits import MAX_ARCHITECTURE_BYTES, MAX_EVALUATOR_BYTES, MAX_REPORT_BYTES
 from zarathustra.formats.measures import Ceilings, Measure, describe_evaluator
 from zarathustra.formats.metadata import MAX_BYTES, parse_metadata
@@ -117,6 +119,7 @@ def build_finders(artefacts: ArtefactReader, tokens: TokenReader | None) -> Mapp
         ANNOUNCEMENT: build_fetcher(MAX_ANNOUNCEMENT_BYTES, parse_announcement),
         ARCHITECTURE: build_fetcher(MAX_ARCHITECTURE_BYTES, describe_architecture),
         OPEN_TERMS: build_fetcher(MAX_ARCHITECTURE_BYTES, find_open_terms),
+        PINNED_BASE: build_fetcher(MAX_ARCHITECTURE_BYTES, find_base_name),
         BASE: build_fetcher(MAX_ARCHITECTURE_BYTES, find_named_cid),
         EVALUATOR: build_fetcher(MAX_EVALUATOR_BYTES, find_linear_metric),
         GOAL_METRIC: build_fetcher(MAX_EVALUATOR_BYTES, find_goal_metric),
@@ -191,6 +194,11 @@ def describe_architecture(raw: bytes) -> ParametersForm:
         parameters=count_parameters(found),
         is_state_dict=bool(found.weights),
     )
+
+
+def find_base_name(raw: bytes) -> str | None:
+    model = find_pinned_model(raw)
+    return model.base.name if model else None
 
 
 def find_open_terms(raw: bytes) -> tuple[Ceilings, float] | None:

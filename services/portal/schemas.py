@@ -15,7 +15,7 @@ from zarathustra.core.competition import CHECKED_VERSION
 from zarathustra.core.project import RewardRule
 from zarathustra.core.rewards import Ledger, RewardSchedule
 from zarathustra.core.types import Cid
-from zarathustra.formats.entry_traits import MODEL, PREDICTIONS, EntryTraits
+from zarathustra.formats.entry_traits import ADAPTER, MODEL, PREDICTIONS, EntryTraits
 from zarathustra.formats.measures import MAX_DIGITS, Ceilings, Measure
 from zarathustra.formats.metadata import DatasetInfo, Metadata
 from zarathustra.formats.metadata_changes import Edit
@@ -495,6 +495,7 @@ class Project:
     gate: Annotated[Account | None, Meta(description="The contract that says when submissions are revealed.")] = None
     competition: Annotated[Competition | None, Meta(description="Set if the project has a hidden test set.")] = None
     ceilings: Annotated[Ceilings | None, Meta(description="The model limits of an open-architecture project.")] = None
+    base_model: Annotated[str | None, Meta(description="The pinned base, if entries are LoRA adapters.")] = None
     data_files: Annotated[DataFiles | None, Meta(description="Null if the project has no further files.")] = None
     published_metadata_cid: Annotated[
         CidText, Meta(description="The first metadata, which fixes the licence, the baseline's score and the margin.")
@@ -595,6 +596,8 @@ class Project:
 
     @property
     def entry(self) -> EntryTraits:
+        if self.base_model:
+            return ADAPTER
         return PREDICTIONS if self.data_files and self.data_files.is_predictions else MODEL
 
     @property

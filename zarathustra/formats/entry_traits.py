@@ -1,10 +1,10 @@
-"""The differences between models and files of predictions that hosts and entrants see.
+"""The differences between models, adapters and files of predictions that hosts and entrants see.
 
 A file of predictions is stored and scored as a model, a lookup table, but no message or page says so. A text says
 "entry" where it can, and otherwise takes its words from `Measure.entry` or the portal's `Project.entry`.
 """
 
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Final
 
 
@@ -22,6 +22,7 @@ class EntryTraits:
     # Whether `project init` scores the baseline on the test set. Its published estimates must then not reveal labels.
     is_validated_on_test_set: bool
     owes_code: bool  # whether the winner is asked to deliver its code
+    packages: str = ""  # the other libraries that the training script needs
 
 
 MODEL: Final = EntryTraits(  # with a fixed or an open architecture
@@ -34,6 +35,9 @@ MODEL: Final = EntryTraits(  # with a fixed or an open architecture
     is_runnable=True,
     is_validated_on_test_set=False,
     owes_code=False,
+)
+ADAPTER: Final = replace(  # for a pinned base
+    MODEL, file="adapter", extra="evaluation,language", packages="transformers peft trl"
 )
 PREDICTIONS: Final = EntryTraits(
     noun="predictions",

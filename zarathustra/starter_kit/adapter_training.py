@@ -2,10 +2,11 @@
 
 from typing import Final
 
+from zarathustra.formats import entry_traits
 from zarathustra.starter_kit.scripts import Script, Step, build_import_step
 
-ADAPTER: Final = "adapter"  # the folder that the script writes
-PACKAGES: Final = "transformers peft trl"
+ADAPTER: Final = entry_traits.ADAPTER.file  # the folder that the script writes
+PACKAGES: Final = entry_traits.ADAPTER.packages
 IMPORTS: Final = """
 from pathlib import Path
 

@@ -17,7 +17,6 @@ from zarathustra.formats import entry_traits
 from zarathustra.formats.gain_texts import describe_deciding_batches, describe_pay
 from zarathustra.formats.measures import ONE, OWN_CODE, Ceilings, Measure, describe_test_data
 from zarathustra.formats.metadata import DatasetInfo
-from zarathustra.starter_kit.adapter_training import ADAPTER, PACKAGES
 from zarathustra.starter_kit.first_submission import choose_extras, explain_funding
 from zarathustra.starter_kit.free_entry import (
     CLASS_ACCOUNT,
@@ -33,7 +32,7 @@ from zarathustra.starter_kit.free_entry import (
 from zarathustra.starter_kit.install_source import build_requirement, find_install_source
 from zarathustra.starter_kit.pretrained_training import Guide
 from zarathustra.starter_kit.prize import ANY_GAIN, OWN_ENTRY, Prize
-from zarathustra.starter_kit.scripts import MODEL, SCRIPT
+from zarathustra.starter_kit.scripts import SCRIPT
 
 BRIEF: Final = "brief.md"
 FENCE: Final = "~~~~"  # around the owner's text
@@ -349,6 +348,8 @@ class Brief:
 
     @property
     def entry(self) -> entry_traits.EntryTraits:
+        if self.base_model:
+            return entry_traits.ADAPTER
         return entry_traits.PREDICTIONS if self.predictions else entry_traits.MODEL
 
     @property
@@ -400,7 +401,7 @@ def write_brief(brief: Brief) -> bytes:
         to=" --to YOUR_WALLET" if brief.is_free else "",
         system="" if brief.is_competition else ", and Linux to sandbox an owner's code",
         **_write_install("" if brief.predictions else extra, brief),
-        packages=f" {PACKAGES}" if brief.base_model else packages,
+        packages=f" {brief.entry.packages}" if brief.entry.packages else packages,
         after=paid,
         **(_write_competition(brief) if brief.is_competition else _write_submission(brief)),
     )
@@ -424,7 +425,7 @@ def _list_facts(brief: Brief) -> dict[str, str]:
         "metric": _describe_metric(measure) if measure else "see the evaluator",
         "test data": test_data or "see the evaluator",
         **({"model": brief.ceilings.describe()} if brief.ceilings and not brief.predictions else {}),
-        **({} if brief.predictions else _describe_tensors(brief)),
+        **({} if brief.predictions or brief.base_model else _describe_tensors(brief)),
         **_describe_dataset(brief.dataset),
         **_describe_counted_labels(brief.counted_labels),
     }
@@ -521,11 +522,10 @@ def _write_payouts(prize: Prize) -> str:
 
 def _write_submission(brief: Brief) -> dict[str, str]:
     folder = MODULE_FOLDER if brief.has_own_module else OPEN_FOLDER if brief.ceilings else FIXED_FOLDER
-    folder, model = (ADAPTER_FOLDER, ADAPTER) if brief.base_model else (folder, MODEL)
     steps = STEPS.format(
-        folder=brief.training_advice + folder.format(model=model, base=_quote(brief.base_model), rank=brief.max_rank),
+        folder=brief.training_advice + _describe_folder(brief, folder),
         project_id=brief.project_id,
-        model=model,
+        model=brief.entry.file,
         bond=brief.bond,
         worse_tolerance=brief.worse_tolerance,
         **_describe_losses(brief),
@@ -548,6 +548,13 @@ def _write_submission(brief: Brief) -> dict[str, str]:
         if brief.measure and brief.measure.kind == OWN_CODE:
             rules += f"\n\n{PYTHON_WARNING}"
     return {"rules": rules, "account": account, "steps": steps}
+
+
+def _describe_folder(brief: Brief, template: str) -> str:
+    """Say what the pulled folder holds. A pinned base has the same text in every kind of project."""
+    if brief.base_model:
+        return ADAPTER_FOLDER.format(model=brief.entry.file, base=_quote(brief.base_model), rank=brief.max_rank)
+    return template.format(model=brief.entry.file)
 
 
 def _describe_predictions(brief: Brief) -> str:
@@ -578,7 +585,7 @@ def _write_competition(brief: Brief) -> dict[str, str]:
         join=" --join YOUR_CODE" if brief.slots and not brief.is_class else "",
         pay_to="" if brief.is_class else " --pay-to YOUR_WALLET",
         counting=_describe_counting(brief),
-        folder=_describe_predictions(brief) or (brief.guide.folder if brief.guide else folder).format(model=MODEL),
+        folder=_describe_predictions(brief) or _describe_folder(brief, brief.guide.folder if brief.guide else folder),
         project_id=brief.project_id,
         model=brief.entry.file,
         bond=brief.bond,

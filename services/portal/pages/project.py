@@ -76,6 +76,7 @@ async def find_overview(denylist: DenylistFile, connection: AsyncConnection, ask
     wins = [one for one in champions if one.reward][-MAX_WINS:]
     predecessors = [] if project.competition else await list_predecessors(connection, project)
     converts_torch = project.ceilings is not None or form is None or form.is_state_dict
+    extras = choose_extras(project.measure, converts_torch=converts_torch)
     return {
         "project": project,
         "form": form,
@@ -93,7 +94,7 @@ async def find_overview(denylist: DenylistFile, connection: AsyncConnection, ask
         "predecessors": predecessors,
         "successors": [] if project.competition else await list_successors(connection, project),
         "earlier_notes": await _read_earlier_notes(connection, predecessors, denylist),
-        "is_exportable": size <= MAX_MODEL_BYTES and not (form and form.base_model),
+        "is_exportable": size <= MAX_MODEL_BYTES and not project.base_model,
         "description": await asyncio.to_thread(render_markdown, write_description(read_description(project))),
         "rewards": compute_reward_range(project.terms),
         "entrants": await count_entrants(connection, project.project_id) - len(revoked)
@@ -106,7 +107,7 @@ async def find_overview(denylist: DenylistFile, connection: AsyncConnection, ask
         "wins": wins,
         "notes": await read_win_notes(connection, project.project_id, wins, denylist),
         "wins_left": describe_wins_left(project.winners_at_max_reward, project.winners),
-        "extras": choose_extras(project.measure, converts_torch=converts_torch),
+        "extras": f"{extras},language" if project.base_model else extras,
     }
 
 

@@ -198,6 +198,7 @@ METADATA: Final = "metadata"
 ANNOUNCEMENT: Final = "announcement"
 ARCHITECTURE: Final = "architecture"
 OPEN_TERMS: Final = "open_terms"  # the small part of an architecture that every list of projects reads
+PINNED_BASE: Final = "pinned_base"  # likewise, the name of the base that adapters are for
 BASE: Final = "base"  # the CID of the frozen tensors that an architecture names
 EVALUATOR: Final = "evaluator"
 OWN_METRIC: Final = "own_metric"  # a Python evaluator's; up to 0.6.0, portals cached it as EVALUATOR without its unit
@@ -248,6 +249,7 @@ NAMES: Final[Mapping[str, ColumnElement[str]]] = {
     ANNOUNCEMENT: files.c.announcement_cid,
     ARCHITECTURE: projects.c.architecture_cid,
     OPEN_TERMS: projects.c.architecture_cid,
+    PINNED_BASE: projects.c.architecture_cid,
     BASE: projects.c.architecture_cid,
     EVALUATOR: projects.c.evaluator_cid,
     GOAL_METRIC: projects.c.evaluator_cid,

@@ -441,6 +441,7 @@ class _Files(NamedTuple):
     evaluator: bytes | None
     preprocessing: bytes | None
     open_terms: bytes | None
+    pinned_base: bytes | None
     token: bytes | None
     data_files: bytes | None
     own_metric: bytes | None
@@ -469,6 +470,7 @@ def _build_project(document: bytes, tip: _Tip, fetched: _Files) -> Project:
     project = replace(
         stored,
         ceilings=ceilings,
+        base_model=msgspec.json.decode(fetched.pinned_base or b"null", type=str | None),
         data_files=data_files,
         about=merge_about(fetched.published, fetched.metadata),
         unit=msgspec.json.decode(fetched.token or b"null", type=Token | None),

@@ -16,7 +16,7 @@ from pathlib import Path
 from rich.console import Console
 
 from devnet.arguments import build_parser
-from devnet.bases import offer_bases
+from devnet.bases import choose_claim_period, offer_bases
 from devnet.chaos.fleet import build_fleet
 from devnet.chaos.run import Load, print_report, run_chaos
 from devnet.competition import choose_period, prepare
@@ -168,9 +168,10 @@ async def up(  # noqa: PLR0913  # one keyword for each option
     specs = partial(build_specs, collect_blocks=JOINING_BLOCKS)
     if is_separate:
         specs = partial(separate_evaluators, specs)
+    period_s = choose_claim_period(bases, max_tflop)
     async with (
         building_manual(directory / "manual.log", progress.say),
-        keep_devnet(directory, progress, chain_name=chain_name, site_count=site_count) as devnet,
+        keep_devnet(directory, progress, chain_name=chain_name, site_count=site_count, period_s=period_s) as devnet,
     ):
         if adds_market:
             with progress.step(f"A market with contracts {NEWEST.name}"):

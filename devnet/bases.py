@@ -4,10 +4,20 @@ import asyncio
 from collections.abc import Sequence
 from dataclasses import replace
 
+from devnet.bootstrap import PERIOD_SECONDS
 from devnet.network import Devnet
+from zarathustra.runtime.network_file import DEFAULT_MAX_TFLOP, TFLOP
 from zarathustra.scoring.bases import get_base_folder
 from zarathustra.sdk.bases import add_base
 from zarathustra.sdk.network.config import load_network_file, save_network
+from zarathustra.sdk.publishing.network_bases import compute_claim_seconds
+
+
+def choose_claim_period(names: Sequence[str], max_tflop: int | None) -> int:
+    """Return a new network's claim period in seconds. With a base, it covers the largest allowed test."""
+    if not names:
+        return PERIOD_SECONDS
+    return max(PERIOD_SECONDS, compute_claim_seconds((max_tflop or DEFAULT_MAX_TFLOP) * TFLOP))
 
 
 async def offer_bases(devnet: Devnet, names: Sequence[str], max_tflop: int | None = None) -> None:

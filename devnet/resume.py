@@ -12,7 +12,7 @@ from pathlib import Path
 from typing import Any, Final
 from urllib.parse import urlsplit
 
-from devnet.bootstrap import TOKEN_HOLDER, create_faucet
+from devnet.bootstrap import PERIOD_SECONDS, TOKEN_HOLDER, create_faucet
 from devnet.keys import load_administrator_key, load_operator_keys
 from devnet.network import READY_SECONDS, SETUP_STEP, Devnet, found_devnet, start_broker
 from devnet.parts.chain import ChainError
@@ -57,7 +57,12 @@ def claim_directory(directory: Path, *, can_resume: bool) -> Iterator[None]:
 
 @asynccontextmanager
 async def keep_devnet(
-    directory: Path, progress: Progress, *, chain_name: str | None, site_count: int | None
+    directory: Path,
+    progress: Progress,
+    *,
+    chain_name: str | None,
+    site_count: int | None,
+    period_s: int = PERIOD_SECONDS,
 ) -> AsyncIterator[Devnet]:
     """Resume the network in `directory`, or set up a new one. The caller starts its services. Raises ChainError."""
     async with AsyncExitStack() as stack:
@@ -70,7 +75,9 @@ async def keep_devnet(
             chain = build_chain(chain_name := chain_name or DEFAULT_CHAIN, directory / "logs")
             chain.kept_in, chain.port = directory / CHAIN_FOLDER, find_free_port()
             with progress.step(SETUP_STEP.format(chain=chain_name)):
-                devnet = await found_devnet(stack, directory, chain, site_count=site_count or SITES, has_relayer=True)
+                devnet = await found_devnet(
+                    stack, directory, chain, period_s=period_s, site_count=site_count or SITES, has_relayer=True
+                )
                 devnet = replace(devnet, ports={"portal": find_free_port()})
                 _save_layout(devnet, chain_name)
         try:

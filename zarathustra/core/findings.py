@@ -302,6 +302,12 @@ class Rule(StrEnum):
         Reason.BAD_TERMS,
         "On a split by time that is open to everyone, the prize needs more than a tenth of the baseline's loss.",
     )
+    SHORT_CLAIM_PERIOD = (
+        "short-claim-period",
+        Level.OBJECTION,
+        Reason.BAD_TERMS,
+        "The network's claims close before one CPU core could score a base model and an adapter on the hidden chats.",
+    )
     UNPROVEN_GAIN = (
         "unproven-gain",
         Level.WARNING,

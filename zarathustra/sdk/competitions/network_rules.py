@@ -5,7 +5,7 @@ from typing import Final
 
 from zarathustra.chain.block_time import fetch_block_seconds
 from zarathustra.chain.calls import fetch_head
-from zarathustra.core.competition import BUDGET_FEES, Rules
+from zarathustra.core.competition import BUDGET_FEES, Periods, Rules
 from zarathustra.core.errors import Invalid
 from zarathustra.core.formatting.dates import format_date
 from zarathustra.core.project import MAX_OPEN_BLOCKS, PROJECTS_OF_MARKET
@@ -22,10 +22,20 @@ DAY: Final = 86_400
 
 async def fetch_rules(reader: Reader) -> Rules | None:
     """Return the network's rules for new competitions, or None if its contracts are older than 0.4.0."""
-    project_id = ProjectId(reader.deployment.newest_market * PROJECTS_OF_MARKET)
+    project_id = _get_newest_market_id(reader)
     if reader.deployment.find_holdout(project_id) is None:
         return None
     return await reader.holdout.fetch_rules(project_id)
+
+
+async def fetch_periods(reader: Reader) -> Periods:
+    """Return the time limits of new competitions. The network's contracts must support a hidden test set."""
+    return await reader.holdout.fetch_periods(_get_newest_market_id(reader))
+
+
+def _get_newest_market_id(reader: Reader) -> ProjectId:
+    """Return a project id that selects the newest market."""
+    return ProjectId(reader.deployment.newest_market * PROJECTS_OF_MARKET)
 
 
 def apply_rules(terms: Terms, rules: Rules | None) -> Terms:

@@ -15,14 +15,15 @@ from zarathustra.core.reasons import Reason
 from zarathustra.core.types import ZERO_ADDRESS, Micro, Wei
 from zarathustra.formats.engines import EngineSpec
 from zarathustra.formats.versions import find_opt_in_format
+from zarathustra.formats.work import compute_holdout_work
 from zarathustra.sdk.competitions.host.hosting import is_competition
-from zarathustra.sdk.competitions.network_rules import count_open_blocks
+from zarathustra.sdk.competitions.network_rules import count_open_blocks, fetch_periods
 from zarathustra.sdk.network.client import Reader
 from zarathustra.sdk.network.config import Network
 from zarathustra.sdk.projects.definition import Artefacts, Terms
 from zarathustra.sdk.projects.recipients import fetch_recipients
 from zarathustra.sdk.projects.uploads import require_operator_uploads, require_upload_format
-from zarathustra.sdk.publishing.network_bases import validate_base
+from zarathustra.sdk.publishing.network_bases import check_claim_period, validate_base
 from zarathustra.starter_kit.prize import ANY_GAIN
 from zarathustra.system.manual import link_pages
 
@@ -49,6 +50,9 @@ async def validate_network(reader: Reader, artefacts: Artefacts, terms: Terms) -
     if is_competition(artefacts, terms):
         await require_operator_uploads(reader)
         await count_open_blocks(reader, terms.deadline)
+        if artefacts.spec.pinned_model and reader.deployment.get_newest_release().has_holdout:
+            work = compute_holdout_work(artefacts.spec.fixed_architecture, artefacts.evaluator)
+            findings.extend(check_claim_period(work, (await fetch_periods(reader)).claim_time))
     if will_seal_models(reader.network, artefacts, terms):
         await fetch_recipients(reader, terms.quorum_bps)
     for name in _list_served_formats(artefacts, terms):

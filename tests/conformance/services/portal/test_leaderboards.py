@@ -220,7 +220,7 @@ async def test_exports_have_scores_in_the_metrics_unit(scene: Scene) -> None:
         await site.wait_for("/v1/projects/1/ranking.csv", f"2,0x{CY.hex()},Cy,RMSE,-0.9,ENTRANT,2,0.4\r\n")
         await site.wait_for("/v1/projects/1/ranking.csv", f"\n,0x{IDLE.hex()},,RMSE,,NONE,,\r\n")
         await site.wait_for("/v1/projects/1/leaderboard.csv", ",-0.7\r\n")
-        await site.wait_for("/v1/projects/1/public-leaderboard", '"value":0.3}')
+        await site.wait_for("/v1/projects/1/public-leaderboard", '"value":0.3,')
         await site.wait_for(f"/v1{ENTRIES}", '"public_value":0.4,"test_value":-0.7')
 
 

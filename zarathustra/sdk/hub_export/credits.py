@@ -57,7 +57,7 @@ async def fetch_provenance(
     if index != BASELINE_INDEX and index not in winners:
         raise Invalid(Reason.WRONG_PHASE, "the champion's win was overturned or undone, so it has no verified score")
     if index == BASELINE_INDEX and spec.is_competition:
-        raise Invalid(Reason.WRONG_PHASE, "a competition's baseline has no verified score: only a winner has")
+        raise Invalid(Reason.WRONG_PHASE, "this competition has no winner, and its baseline has no verified score")
     if champion.outcome not in (Outcome.IMPROVED, Outcome.NOT_IMPROVED):
         raise Invalid(Reason.WRONG_PHASE, "operators have not scored the baseline, so it has no verified score")
     predecessors = await _fetch_predecessors(reader, project_id, spec.metadata.predecessor)

@@ -51,7 +51,7 @@ async def validate_network(reader: Reader, artefacts: Artefacts, terms: Terms) -
         await require_operator_uploads(reader)
         await count_open_blocks(reader, terms.deadline)
         if artefacts.spec.pinned_model and reader.deployment.get_newest_release().has_holdout:
-            work = compute_holdout_work(artefacts.spec.fixed_architecture, artefacts.evaluator)
+            work = compute_holdout_work(artefacts.spec.fixed_architecture, artefacts.spec.evaluator)
             findings.extend(check_claim_period(work, (await fetch_periods(reader)).claim_time))
     if will_seal_models(reader.network, artefacts, terms):
         await fetch_recipients(reader, terms.quorum_bps)

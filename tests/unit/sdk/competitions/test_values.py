@@ -94,6 +94,7 @@ def test_category_that_pandas_reads_as_missing_is_reported(tmp_path: Path) -> No
 
 
 @pytest.mark.parametrize(("codes", "note"), [(["01", "1", "2"], "code ('01' and '1')"), (["01", "02", "10"], None)])
-def test_codes_that_are_the_same_number_are_reported(codes: list[str], note: str | None) -> None:
-    table = load_table(pd.DataFrame({"code": codes, "y": [1, 2, 3]}), "y")
+def test_codes_that_are_the_same_number_are_reported(codes: list[str], note: str | None, tmp_path: Path) -> None:
+    pd.DataFrame({"code": codes, "y": [1, 2, 3]}).to_csv(path := tmp_path / "rows.csv", index=False)
+    table = load_table(path, "y")
     assert table.notes.get("merged, if only leading zeros differ") == note

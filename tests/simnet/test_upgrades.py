@@ -1,14 +1,13 @@
 """Tests that nobody is slashed when operators run different releases or their machines honestly disagree."""
 
-import json
 from dataclasses import replace
 from pathlib import Path
 
-import numpy as np
 import pytest
 
 from tests.kit.bases import TEMPLATE, write_tiny_base
 from tests.kit.scoring.artefacts import PYTHON_EVALUATOR
+from tests.kit.scoring.chat_competition import build_chat_competition
 from tests.kit.scoring.goal_projects import ARCHITECTURE, BASE, goal_evaluator, goal_weights
 from tests.kit.scoring.holdout import TRAINING_FILE, holdout_evaluator, luck_rule_evaluator, mean_evaluator
 from tests.kit.scoring.packed_projects import packed_data, packed_request, wrap_archive
@@ -17,8 +16,6 @@ from tests.kit.simnet.accounts import OWNER_KEY
 from tests.kit.simnet.net import Simnet
 from tests.kit.simnet.projects import BASELINE, BETTER_PARAMETERS, FIRST, TERMS, open_project
 from tests.kit.simnet.services import build_performer, build_validator
-from zarathustra.authoring.module_competitions.chats.rows import Chat
-from zarathustra.authoring.module_competitions.chats.selection import WEIGHT, encode_chats
 from zarathustra.bus.records import Header
 from zarathustra.core.errors import Retry
 from zarathustra.core.events import OperatorSlashed, TaskRejected, TaskSubmitted
@@ -26,16 +23,13 @@ from zarathustra.core.messages import EvaluationProposed
 from zarathustra.core.outcomes import Code, Outcome
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Topic
-from zarathustra.files.lora import build_empty_adapter
 from zarathustra.formats.evaluators.holdout import BLOCKS, find_holdout
-from zarathustra.formats.language_model import ARCHITECTURE_6, MASK, TOKENS, PinnedModel, encode_language_architecture
+from zarathustra.formats.language_model import ARCHITECTURE_6
 from zarathustra.formats.packages.contents import Manifest, write_packages
 from zarathustra.formats.tokenizer_settings import TokenizerSettings
 from zarathustra.formats.versions import EVALUATOR_12, EVALUATOR_13, EVALUATOR_14
 from zarathustra.operator.assessment import Assessor, Evaluate
 from zarathustra.scoring.language.text import TextCodec
-from zarathustra.sdk.bases import pin_base, prepare_base
-from zarathustra.store.unixfs import compute_cid
 from zarathustra.wire.evaluator import EvaluateRequest, EvaluateResult
 
 
@@ -111,28 +105,6 @@ def build_text_project(source: Path) -> tuple[bytes, bytes, dict[str, bytes]]:
     raw = packed_request(data, "loss = (model(x) - x) ** 2", EVALUATOR_13).evaluator
     raw = raw.replace(b"evaluate(model, rng)", b"evaluate(model, rng, data)")
     return raw, data, {"architecture_cid": ARCHITECTURE, "parameters_cid": goal_weights(0.5)}
-
-
-def build_chat_competition(source: Path) -> tuple[bytes, bytes, dict[str, bytes]]:
-    """The same for an `architecture/6` with an earlier evaluator."""
-    base, source = pin_base(source)
-    prepare_base(base, source)
-    model = PinnedModel(base, (source / "config.json").read_bytes(), rank=4, max_work=10**12, max_length=4)
-    rows = np.random.default_rng(0).integers(258, size=(BLOCKS, 4), dtype=np.int32)
-    data = encode_chats([Chat("", b"", row, np.arange(4) > 1) for row in rows], 4).content
-    raw = {
-        "format": "evaluator/11",
-        "data": {"cid": compute_cid(data), "rows": BLOCKS, "labels": {WEIGHT: 1}},
-        "holdout": {"rows": 500, "codec": "raw"},
-        "inputs": {name: {"generator": "data"} for name in (TOKENS, MASK)},
-        "metric": "mean",
-        "name": "loss",
-        "best": 0,
-        "scale": 1,
-        "weight": WEIGHT,
-    }
-    files = {"architecture_cid": encode_language_architecture(model), "parameters_cid": build_empty_adapter(model)}
-    return json.dumps(raw).encode(), data, files
 
 
 LANGUAGE_PROJECTS = {EVALUATOR_13: build_text_project, ARCHITECTURE_6: build_chat_competition}

@@ -11,8 +11,10 @@ import pytest
 import pytest_asyncio
 from aiohttp import web
 
+from tests.kit.bases import write_tiny_base
 from tests.kit.chain.competition import BEST, PRIZE_ARTEFACTS, PRIZE_TERMS, TERMS, Contest, prepare_contest
 from tests.kit.chain.market import TestMarket, Verdict, deploy_release, open_market
+from tests.kit.scoring.chat_competition import build_chat_competition
 from tests.kit.scoring.holdout import TEST_SET
 from tests.kit.store.stores import serve_store
 from tests.kit.waiting import within
@@ -20,15 +22,18 @@ from zarathustra.chain.contract_releases import FOURTH, THIRD
 from zarathustra.chain.nodes.rpc import HttpRpc
 from zarathustra.core.competition import Phase
 from zarathustra.core.errors import Invalid, Retry
+from zarathustra.core.findings import Rule
 from zarathustra.core.outcomes import Code
 from zarathustra.core.reasons import Reason
 from zarathustra.formats.metadata import parse_metadata
+from zarathustra.formats.versions import KNOWN_FORMATS
 from zarathustra.gateways.project_uploads import ProjectUploads
 from zarathustra.runtime.http import serve_http
 from zarathustra.sdk.competitions.host.closing import close_project
 from zarathustra.sdk.competitions.host.hosting import release_test_set
 from zarathustra.sdk.projects.download import fetch_files
 from zarathustra.sdk.projects.listing import fetch_listing
+from zarathustra.sdk.publishing.network_support import validate_network
 from zarathustra.sdk.publishing.owner import change_metadata, top_up
 from zarathustra.store.unixfs import compute_cid
 from zarathustra.store.writer import Writer
@@ -67,6 +72,17 @@ async def reject_as_too_large(request: web.Request) -> web.Response:
 
 async def store_another_file(request: web.Request) -> web.Response:
     return web.json_response({"cid": compute_cid((await request.read())[:-1])}, status=201)
+
+
+async def test_publishing_objects_if_claims_close_before_an_adapter_is_scored(prepared, tmp_path, monkeypatch) -> None:
+    monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path))
+    source, terms = write_tiny_base(tmp_path / "tiny"), await prepared.add_deadline(PRIZE_TERMS)
+    for tflop, expected in ((11, []), (13, [Rule.SHORT_CLAIM_PERIOD])):  # two runs of 12 fill the period of 600 s
+        evaluator, _, files = build_chat_competition(source, tflop * 10**12)
+        artefacts = replace(PRIZE_ARTEFACTS, architecture=files["architecture_cid"], evaluator=evaluator)
+        network = replace(prepared.reader.network, formats=KNOWN_FORMATS, bases=(artefacts.spec.pinned_base.name,))
+        findings = await validate_network(replace(prepared.reader, network=network), artefacts, terms)
+        assert [finding.rule for finding in findings] == expected
 
 
 async def test_terms_of_an_earlier_release_are_published_under_the_networks_rules(prepared: Contest) -> None:

@@ -340,7 +340,6 @@ class Brief:
     chain_id: int = field(default=0, kw_only=True)
     base_model: str = field(default="", kw_only=True)  # the name of a pinned base, whose entries are adapters
     max_rank: int = field(default=0, kw_only=True)
-    has_tokenizer: bool = field(default=False, kw_only=True)  # whether the evaluator needs the extra `language`
     training_advice: str = field(default="", kw_only=True)  # for an environment or text tasks
     inputs: Mapping[str, Sequence[int]] = field(default_factory=dict, kw_only=True)  # the shapes for one row
     outputs: Mapping[str, Sequence[int]] = field(default_factory=dict, kw_only=True)
@@ -386,9 +385,9 @@ def write_brief(brief: Brief) -> bytes:
     extra = "train" if is_table and not brief.guide else "torch" if needs_torch else "evaluation"
     if not brief.is_competition:
         extra = choose_extras(brief.measure, converts_torch=needs_torch)
+    elif brief.base_model:
+        extra = brief.entry.extra
     packages = f" {brief.guide.package}" if brief.guide else ""
-    if brief.base_model or brief.has_tokenizer:
-        extra = f"{extra},language"
     page = (PAGE if brief.is_class else PAGE + WITHDRAWAL).format(
         project_id=brief.project_id,
         invitation=brief.invitation,

@@ -11,8 +11,12 @@ FROM_COLLEAGUE: Final = "A colleague can also run `zarathustra account send AMOU
 
 def choose_extras(measure: Measure | None, *, converts_torch: bool) -> str:
     """Return pip's extras for training and for a dry run. A Python evaluator may import SciPy."""
-    training = "torch" if converts_torch else "evaluation"
-    return f"{training},solvers" if measure is None or measure.kind == OWN_CODE else training
+    extras = ["torch" if converts_torch else "evaluation"]
+    if measure is None or measure.kind == OWN_CODE:
+        extras.append("solvers")
+    if measure and measure.has_tokenizer:
+        extras.append("language")
+    return ",".join(extras)
 
 
 def explain_funding(chain_id: int, *, is_private: bool) -> str:

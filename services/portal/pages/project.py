@@ -76,7 +76,6 @@ async def find_overview(denylist: DenylistFile, connection: AsyncConnection, ask
     wins = [one for one in champions if one.reward][-MAX_WINS:]
     predecessors = [] if project.competition else await list_predecessors(connection, project)
     converts_torch = project.ceilings is not None or form is None or form.is_state_dict
-    extras = choose_extras(project.measure, converts_torch=converts_torch)
     return {
         "project": project,
         "form": form,
@@ -107,7 +106,7 @@ async def find_overview(denylist: DenylistFile, connection: AsyncConnection, ask
         "wins": wins,
         "notes": await read_win_notes(connection, project.project_id, wins, denylist),
         "wins_left": describe_wins_left(project.winners_at_max_reward, project.winners),
-        "extras": f"{extras},language" if project.base_model else extras,
+        "extras": choose_extras(project.measure, converts_torch=converts_torch),
     }
 
 

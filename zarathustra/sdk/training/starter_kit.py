@@ -35,7 +35,6 @@ from zarathustra.formats.preprocessing.attachments import DATA_ARCHIVE, IMAGE_AR
 from zarathustra.formats.source_checks import check_encoding
 from zarathustra.formats.spec import ProjectSpec
 from zarathustra.formats.text_tasks import has_text_tasks
-from zarathustra.formats.versions import has_tokenizer
 from zarathustra.kinds.predictions.description import DATA_FOLDER, describe_folder
 from zarathustra.kinds.registry import find_guide
 from zarathustra.kinds.scripts import build_training_files
@@ -239,7 +238,6 @@ async def build_starter_kit(
         has_own_module=spec.has_own_module,
         base_model=spec.pinned_model.base.name if spec.pinned_model else "",
         max_rank=spec.pinned_model.rank if spec.pinned_model else 0,
-        has_tokenizer=has_tokenizer(spec.get_file("evaluator")),
         training_advice=_advise_training(spec.get_file("evaluator")),
         inputs={item.id: item.shape for item in spec.architecture.inputs},
         outputs=dict(zip(spec.architecture.outputs, spec.architecture.output_shapes, strict=True)),

@@ -10,11 +10,13 @@ from tests.kit.portal.site import open_site
 from tests.kit.scoring.holdout import holdout_evaluator
 from zarathustra.core import events
 from zarathustra.formats.language_model import PinnedModel, encode_language_architecture
-from zarathustra.formats.versions import GOAL_DECLARATION
+from zarathustra.formats.versions import LANGUAGE_DECLARATION
 from zarathustra.sdk.bases import pin_base
 from zarathustra.store.memory import MemoryStore
+from zarathustra.store.unixfs import compute_cid
 
 DEADLINE = 2**32
+ON_TEXT = f'{LANGUAGE_DECLARATION}\nDATA = "{compute_cid(b"tokenizer")}"\ndef evaluate(model, rng): ...'.encode()
 
 
 @pytest.mark.parametrize("is_competition", [False, True])
@@ -23,7 +25,7 @@ async def test_pages_name_the_base_the_libraries_and_the_folder_that_the_script_
     base, source = pin_base(write_tiny_base(tmp_path / "tiny"))
     config = (source / "config.json").read_bytes()
     model = PinnedModel(base, config, rank=4, max_work=10**9, max_length=8 if is_competition else 0)
-    evaluator = holdout_evaluator() if is_competition else f"{GOAL_DECLARATION}\ndef evaluate(model, rng): ...".encode()
+    evaluator = holdout_evaluator() if is_competition else ON_TEXT
     files = {"architecture_cid": encode_language_architecture(model), "evaluator_cid": evaluator}
     chain.mine(*publish(1, tolerance=0, **{name: await store.add(content) for name, content in files.items()}))
     if is_competition:

@@ -4,6 +4,7 @@ import asyncio
 import json
 import re
 import sys
+from dataclasses import replace
 from datetime import UTC, datetime
 from pathlib import Path
 
@@ -22,11 +23,13 @@ from tests.kit.chats import write_lines
 from tools.models import MODELS
 from zarathustra.chain.calls import fetch_head
 from zarathustra.chain.deployments.addresses import parse_address
+from zarathustra.cli.owner.escrow import keep_champion
 from zarathustra.formats.decoder.adapter import parse_adapter
 from zarathustra.formats.parameters import get_adapter_rules
 from zarathustra.relaying.responses import Evidence
 from zarathustra.sdk.hub_export.folder import fetch_hub_files
 from zarathustra.sdk.projects.folder import load_artefacts, write_folder
+from zarathustra.store.memory import MemoryStore
 
 pytestmark = pytest.mark.usefixtures("hub")
 
@@ -38,13 +41,11 @@ ROWS, BLOCK_SECONDS, PERIOD_SECONDS, PLAY_SECONDS = 32, 3, 3_600, 3_600
 IN_PEFT = """
 import json, sys
 sys.modules["zarathustra"] = None
-import peft, torch, transformers
+import torch, transformers
 
-champion, base, chats = sys.argv[1:]
-name, _, revision = base.partition("@")
-tokenizer = transformers.AutoTokenizer.from_pretrained(name, revision=revision or None)
-pretrained = transformers.AutoModelForCausalLM.from_pretrained(name, revision=revision or None, dtype="float32")
-model, examples = peft.PeftModel.from_pretrained(pretrained, champion).merge_and_unload(), []
+folder, base_folder, chats = sys.argv[1:]
+exec(open(f"{folder}/README.md").read().split("```")[1].removeprefix("python"))  # loads `tokenizer` and `model`
+model, examples = model.merge_and_unload(), []
 for line in open(chats):
     messages = json.loads(line)["messages"]
     prompt = tokenizer.apply_chat_template(messages[:-1], add_generation_prompt=True, return_dict=False)
@@ -142,8 +143,9 @@ async def hold_competition(directory: Path, base: str, folder: Path, adapter: Pa
                     await asyncio.sleep(BLOCK_SECONDS)
             await check_website(f"{devnet.portal_url}/projects/{project.project_id}", folder)
             boards = await asyncio.to_thread(project.fetch_leaderboards)
-            files, *_ = await asyncio.to_thread(
-                entrant.read, lambda reader: fetch_hub_files(reader, project.project_id)
+            await asyncio.to_thread(keep_champion, devnet.network, project.project_id)  # as `project close` does
+            files, _ = await asyncio.to_thread(
+                host.read, lambda reader: fetch_hub_files(replace(reader, artefacts=MemoryStore()), project.project_id)
             )
     write_folder(champion, files)
     sys.stdout.write(f"{boards}\n")

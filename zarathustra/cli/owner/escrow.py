@@ -17,7 +17,8 @@ from zarathustra.core.errors import Invalid, ZarathustraError
 from zarathustra.core.formatting.amounts import Token
 from zarathustra.core.types import ProjectId, Wei
 from zarathustra.sdk.competitions.host.closing import close_project, describe_closing, would_end_entries
-from zarathustra.sdk.inference.loading import NoModel, fetch_predictor
+from zarathustra.sdk.hub_export.folder import fetch_hub_files
+from zarathustra.sdk.inference.loading import NoGraph, NoModel, fetch_predictor
 from zarathustra.sdk.network.client import Client, Reader
 from zarathustra.sdk.network.config import Network
 from zarathustra.sdk.projects.champions import review_champions
@@ -97,7 +98,10 @@ def keep_champion(network: Network, project_id: ProjectId) -> None:
         review = await review_champions(reader, project_id)
         # After a collapse, the owner must choose a model by its number, so both are kept under theirs.
         for champion in (index, review.fallback) if review.has_collapsed else (None,):
-            await fetch_predictor(reader, project_id, champion)
+            try:
+                await fetch_predictor(reader, project_id, champion)
+            except NoGraph:
+                await fetch_hub_files(reader, project_id, champion)
 
     try:
         read(network, load_winner)

@@ -10,6 +10,7 @@ from zarathustra.formats.text_tasks import has_text_tasks
 from zarathustra.sdk.hub_export.card import write_card
 from zarathustra.sdk.hub_export.credits import fetch_provenance
 from zarathustra.sdk.hub_export.weights import convert_champion
+from zarathustra.sdk.inference.champion_copies import use_champion_copy
 from zarathustra.sdk.network.client import Reader
 from zarathustra.sdk.projects.definition import Artefacts
 from zarathustra.sdk.projects.download import fetch_referenced_file, fetch_spec
@@ -20,6 +21,11 @@ async def fetch_hub_files(
     reader: Reader, project_id: ProjectId, champion: int | None = None
 ) -> tuple[dict[str, bytes], str]:
     """Return the files by name, and a description of the champion. None of the owner's code runs."""
+    async with use_champion_copy(reader, project_id, champion) as copying:
+        return await _fetch_files(copying, project_id, champion)
+
+
+async def _fetch_files(reader: Reader, project_id: ProjectId, champion: int | None) -> tuple[dict[str, bytes], str]:
     spec, fetch = await fetch_spec(reader, project_id), reader.artefacts.fetch
     if spec.measure.is_predictions:
         raise Invalid(Reason.BAD_SETTING, "this competition's entries are predictions, so it has no model to export")

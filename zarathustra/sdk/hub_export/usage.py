@@ -26,8 +26,9 @@ TEXT_NOTE: Final = (
 )
 PINNED_CODE: Final = """\
 import peft
-from transformers import AutoModelForCausalLM
+from transformers import AutoModelForCausalLM, AutoTokenizer
 
+tokenizer = AutoTokenizer.from_pretrained({tokenizer_source})
 base_model = AutoModelForCausalLM.from_pretrained({source}, dtype="float32")
 model = peft.PeftModel.from_pretrained(base_model, str(folder)).eval()"""
 PINNED_NOTE: Final = "This is a LoRA adapter for `{base}`, and the score holds for exactly that revision."

@@ -61,7 +61,7 @@ class ModelFiles:
 def convert_champion(artefacts: Artefacts) -> ModelFiles:
     """Return a peft adapter, a state dict for the owner's class, or else the project's own model files."""
     if pinned := artefacts.spec.pinned_model:
-        return _add_text_files(_unpack_lora(pinned, artefacts.parameters), artefacts)
+        return _add_text_files(_unpack_lora(pinned, artefacts), artefacts)
     if not artefacts.spec.has_own_module:
         return _copy_graph(artefacts)
     state, recorded = _read_state(artefacts), read_settings(artefacts.base)
@@ -86,15 +86,16 @@ def convert_champion(artefacts: Artefacts) -> ModelFiles:
     return model if model.base_model or ends_in_loss else _add_onnx(model, artefacts)
 
 
-def _unpack_lora(model: PinnedModel, parameters: bytes) -> ModelFiles:
+def _unpack_lora(model: PinnedModel, artefacts: Artefacts) -> ModelFiles:
     """Return a peft folder. A pinned base's name has only letters, digits and `._-/@`, so it is safe in a card."""
     base, rules = model.base, get_adapter_rules(model)
     source = f'"{base.repository}", revision="{base.commit}"' if base.commit else "base_folder"
+    tokenizer_source = source if artefacts.spec.is_competition else "folder"  # chats use the base's own tokenizer
     local_note = "" if base.commit else usage.LOCAL_BASE_NOTE.format(path=rules.repository)
     return ModelFiles(
-        unpack_adapter(parameters, rules),
+        unpack_adapter(artefacts.parameters, rules),
         library="peft",
-        code=usage.PINNED_CODE.format(source=source),
+        code=usage.PINNED_CODE.format(source=source, tokenizer_source=tokenizer_source),
         note=usage.PINNED_NOTE.format(base=base.name) + local_note,
         base_model=base.repository if base.commit else "",
     )

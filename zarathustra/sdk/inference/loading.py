@@ -4,7 +4,6 @@ from contextlib import suppress
 from dataclasses import replace
 from os import PathLike
 from pathlib import Path
-from typing import cast
 
 from zarathustra.chain.block_time import describe_block
 from zarathustra.chain.market import BASELINE_INDEX
@@ -31,11 +30,10 @@ from zarathustra.formats.preprocessing import (
 )
 from zarathustra.formats.spec import ProjectSpec
 from zarathustra.kinds.table.ranges import measure_ranges
-from zarathustra.sdk.inference.champion_copies import ChampionCopy, locate_champion_copy
+from zarathustra.sdk.inference.champion_copies import use_champion_copy
 from zarathustra.sdk.inference.module_task import find_task
 from zarathustra.sdk.inference.predictor import Predictor
 from zarathustra.sdk.network.client import Reader
-from zarathustra.sdk.network.files import NetworkFiles
 from zarathustra.sdk.projects.champions import select_champion_to_use
 from zarathustra.sdk.projects.documents import read_document
 from zarathustra.sdk.projects.download import fetch_referenced_file, fetch_spec
@@ -52,11 +50,14 @@ from zarathustra.sdk.projects.folder import (
 )
 from zarathustra.sdk.projects.models import fetch_model
 from zarathustra.sdk.projects.scoring import is_in_competition
-from zarathustra.telemetry.user_warnings import warn_user
 
 
 class NoModel(Invalid):
     """The competition's entries are files of predictions, so it has no model to load."""
+
+
+class NoGraph(Invalid):
+    """The project's models are adapters for a pinned base, so they can only be exported."""
 
 
 async def fetch_predictor(reader: Reader, project_id: ProjectId, champion: int | None = None) -> Predictor:
@@ -66,22 +67,14 @@ async def fetch_predictor(reader: Reader, project_id: ProjectId, champion: int |
     Raises Retry(UNAVAILABLE) when nobody serves a file, and Invalid when a file is malformed, or the current
     champion has collapsed and was not asked for by its number.
     """
-    try:
-        copy = ChampionCopy(locate_champion_copy(reader.deployment, project_id, champion), reader.artefacts)
-    except Invalid:  # there is no home folder, as in some containers
-        return await _fetch_champion(reader, project_id, champion)
-    predictor = await _fetch_champion(replace(reader, artefacts=cast("NetworkFiles", copy)), project_id, champion)
-    try:
-        copy.save()
-    except OSError as error:
-        warn_user(f"The model cannot be kept on this machine, so it will be downloaded again next time: {error}.")
-    return predictor
+    async with use_champion_copy(reader, project_id, champion) as copying:
+        return await _fetch_champion(copying, project_id, champion)
 
 
 def _require_graph(spec: ProjectSpec) -> None:
     if spec.pinned_model:
         cure = "Export it with `zarathustra project export --hugging-face`, or call `zarathustra.load_module`"
-        raise Invalid(Reason.BAD_SETTING, f"this project's model is a LoRA adapter, which runs in peft. {cure}")
+        raise NoGraph(Reason.BAD_SETTING, f"this project's model is a LoRA adapter, which runs in peft. {cure}")
 
 
 async def _fetch_champion(reader: Reader, project_id: ProjectId, champion: int | None) -> Predictor:

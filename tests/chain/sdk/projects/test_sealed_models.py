@@ -52,6 +52,7 @@ async def test_every_reader_gets_the_plain_champion(market, reader, tmp_path):
     assert b"which is encrypted" in files["README.md"]
     for source in (reader, replace(reader, artefacts=MemoryStore())):  # the second has only the saved copy
         assert [tensor.item() for tensor in (await fetch_predictor(source, 1)).tensors.values()] == [0.75]
+        assert (await fetch_hub_files(source, 1))[0] == files
 
 
 @pytest.mark.parametrize(("loss", "is_champion"), [(0.25, True), (0.5, False)])

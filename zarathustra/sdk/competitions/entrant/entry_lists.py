@@ -70,6 +70,8 @@ class EntryList:
         legend = [NOT_STORED] if any(map(self._needs_author, self.entries)) else []
         if self.prize:
             legend.append(f"This account won the prize of {self.prize}.")
+        elif self.is_over:
+            legend.append("The competition is over, and `project leaderboard` has the result.")
         return to_plain_text("\n".join([title, table, *legend, *(f"warning: {text}" for text in self.warnings)]))
 
     def _describe(self, entry: ListedEntry) -> tuple[str, ...]:

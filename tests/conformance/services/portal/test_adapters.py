@@ -37,6 +37,7 @@ async def test_pages_name_the_base_the_libraries_and_the_folder_that_the_script_
         await site.wait_for("/projects/1/rules", "up to rank 4")
         tabs = ("", "/enter", "/brief.md")
         pages = {tab: unescape((await site.ask(f"/projects/1{tab}"))[2].decode()) for tab in tabs}
+        data = (await site.ask("/projects/1/data"))[2].decode()
 
     for tab, page in pages.items():
         assert "submit 1 adapter" in page or "submit 1 project-1/adapter" in page, tab
@@ -45,5 +46,7 @@ async def test_pages_name_the_base_the_libraries_and_the_folder_that_the_script_
         assert base.name in pages[tab]
         assert "language]" in pages[tab]
         assert "transformers peft trl" in pages[tab]
+    assert "<dd>language model</dd>" in pages[""]
+    assert ("The chats for dry runs" in data) == ("The training chats are in" in data) == is_competition
     assert "cannot check a LoRA adapter" in pages["/enter"]
     assert 'type="file"' not in pages["/enter"]

@@ -11,6 +11,7 @@ import subprocess
 import sys
 import tarfile
 from dataclasses import replace
+from functools import partial
 from pathlib import Path
 
 import pandas as pd
@@ -33,7 +34,7 @@ from zarathustra.sdk.competitions.host.hosting import release_test_set
 from zarathustra.sdk.inference.loading import fetch_predictor
 from zarathustra.sdk.inference.predictor import Predictor
 from zarathustra.sdk.network.client import Client
-from zarathustra.sdk.network.polling import wait_for_project_open, wait_for_time
+from zarathustra.sdk.network.polling import wait_for_project_open
 from zarathustra.sdk.publishing.folders import load_project
 from zarathustra.sdk.submissions.contributor import withdraw
 from zarathustra.sdk.submissions.tickets import TicketFolder
@@ -48,8 +49,8 @@ SETTINGS = {
     "resnet": {"EPOCHS": 2},
     "mobilenet": {"EPOCHS": 8, "PRETRAINED": "mobilenetv3_small_100.lamb_in1k"},
 }
-BLOCK_SECONDS, PERIOD_SECONDS = 3, 180  # all operators and entrants share this machine
-REGISTRATION_SECONDS, PLAY_SECONDS = 120, 1_800
+# All operators and entrants share this machine, so the periods are long, and the test skips what is left of them.
+BLOCK_SECONDS, PERIOD_SECONDS, PLAY_SECONDS = 3, 3_600, 1_800
 
 
 async def test_fine_tuned_models_are_verified_and_paid(tmp_path: Path) -> None:
@@ -79,18 +80,31 @@ def load_reviews() -> pd.DataFrame:
     return pd.DataFrame({"review": rows.review, "sentiment": (rows.rating > 0).map({True: "good", False: "bad"})})
 
 
+class SharedClock:
+    """Moves the chain's time forward once every competition is ready for that."""
+
+    def __init__(self, devnet: Devnet, competitions: int) -> None:
+        self._rpc, self._barrier, self._latest = devnet.rpc, asyncio.Barrier(competitions), 0
+
+    async def skip_to(self, timestamp_s: int) -> None:
+        self._latest = max(self._latest, timestamp_s)
+        if await self._barrier.wait() == 0:
+            await self._rpc.call("evm_setNextBlockTimestamp", self._latest)
+
+
 async def hold_competitions(work: Path) -> None:
     (work / "network").mkdir()
     timing = {"block_time_s": BLOCK_SECONDS, "period_s": PERIOD_SECONDS}
     async with run_devnet(work / "network", Progress(Console()), **timing) as devnet, asyncio.timeout(PLAY_SECONDS):
-        sentences, *photos = await asyncio.gather(*(play(devnet, work / name) for name in SETTINGS))
+        clock = SharedClock(devnet, len(SETTINGS))
+        sentences, *photos = await asyncio.gather(*(play(devnet, clock, work / name) for name in SETTINGS))
 
     assert list(sentences.predict(["A warm, funny and moving film.", "A dull mess."]).values) == ["good", "bad"]
     for model in photos:
         assert (model.predict(sorted((work / "photos" / "left").iterdir())[:50]).values == "left").mean() > 0.7
 
 
-async def play(devnet: Devnet, folder: Path) -> Predictor:
+async def play(devnet: Devnet, clock: SharedClock, folder: Path) -> Predictor:
     """Publish a competition, enter the trained model, check that it is paid, and return the champion."""
     project, tickets = load_project(folder), TicketFolder(folder / "tickets")
     async with open_account(devnet) as owner, open_account(devnet, devnet.network_without_node) as entrant:
@@ -98,15 +112,21 @@ async def play(devnet: Devnet, folder: Path) -> Predictor:
         project_id = await publish_project(owner, project.artefacts, terms, test_set=project.test_set)
         await register(entrant, tickets, project_id, (folder / "model.safetensors").read_bytes())
         await wait_for_project_open(owner.reader, project_id)
-        await wait_for_time(owner.reader, terms.deadline)
+        fetch_competition = partial(owner.reader.holdout.fetch_competition, project_id)
+        await clock.skip_to((await fetch_competition()).release_from)
         await release_test_set(owner, project_id, project.test_set, wait=True)
 
-        position = await Entrant(entrant, tickets, project_id).resume(until_final=True)
+        async with asyncio.TaskGroup() as group:
+            resuming = group.create_task(Entrant(entrant, tickets, project_id).resume(until_final=True))
+            while not (competition := await fetch_competition()).claims:
+                assert not resuming.done(), folder.name
+                await asyncio.sleep(BLOCK_SECONDS)
+            await clock.skip_to(competition.claims_until)
 
-        assert position.stage is Stage.WON, folder.name
+        assert resuming.result().stage is Stage.WON, folder.name
         assert await withdraw(entrant) > terms.guaranteed
         return await fetch_predictor(owner.reader, project_id)
 
 
 async def _choose_deadline(client: Client) -> int:
-    return (await fetch_head(client.reader.rpc)).timestamp_s + REGISTRATION_SECONDS
+    return (await fetch_head(client.reader.rpc)).timestamp_s + PERIOD_SECONDS

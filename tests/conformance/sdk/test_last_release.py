@@ -49,11 +49,12 @@ EXCEPTIONS: dict[str, str] = {
 }
 # Today's versions replace these helpers of the released tests, which use internal names.
 CURRENT_HELPERS = ("tests/kit/preloaded.py", "tests/kit/short_checks.py", "tests/kit/portal/databases.py")
-# Internal names that have moved. The released tests get the new ones, so that their assertions still run.
+# Internal names and JSON fields that have moved. The released tests get the new text, so that their assertions run.
 MOVED = {
     "zarathustra.sdk.competitions.creating": "zarathustra.authoring.competitions",
     **{f"zarathustra.sdk.{name}": f"zarathustra.authoring.{name}" for name in ("module_competitions", "templates")},
     "zarathustra/sdk/scaffold": "zarathustra/authoring/scaffold",
+    '"value":0.3}': '"value":0.3,',  # a new field follows it
 }
 RELEASED_SETTINGS = "released.toml"
 FAILED_TEST = re.compile(r"^(?:FAILED|ERROR) (tests/[^\s\[]+)", re.MULTILINE)

@@ -595,6 +595,13 @@ class Project:
         return self.competition.winner.challenger_score if self.competition.winner else None
 
     @property
+    def task_label(self) -> str:
+        """The kind of task that pages name, or "" if it is unknown."""
+        if self.base_model:
+            return "language model"
+        return self.measure.kind if self.measure else ""
+
+    @property
     def entry(self) -> EntryTraits:
         if self.base_model:
             return ADAPTER

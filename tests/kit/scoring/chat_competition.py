@@ -8,11 +8,10 @@ import numpy as np
 from zarathustra.authoring.module_competitions.chats.rows import Chat
 from zarathustra.authoring.module_competitions.chats.selection import WEIGHT, encode_chats
 from zarathustra.files.lora import build_empty_adapter
+from zarathustra.formats.evaluators.holdout import BLOCKS
 from zarathustra.formats.language_model import MASK, TOKENS, PinnedModel, encode_language_architecture
 from zarathustra.sdk.bases import pin_base, prepare_base
 from zarathustra.store.unixfs import compute_cid
-
-PUBLIC_CHATS = 32
 
 
 def build_chat_competition(source: Path, max_work: int = 10**12) -> tuple[bytes, bytes, dict[str, bytes]]:
@@ -20,11 +19,11 @@ def build_chat_competition(source: Path, max_work: int = 10**12) -> tuple[bytes,
     base, source = pin_base(source)
     prepare_base(base, source)
     model = PinnedModel(base, (source / "config.json").read_bytes(), rank=4, max_work=max_work, max_length=4)
-    rows = np.random.default_rng(0).integers(258, size=(PUBLIC_CHATS, 4), dtype=np.int32)
+    rows = np.random.default_rng(0).integers(258, size=(BLOCKS, 4), dtype=np.int32)
     data = encode_chats([Chat("", b"", row, np.arange(4) > 1) for row in rows], 4).content
     raw = {
         "format": "evaluator/11",
-        "data": {"cid": compute_cid(data), "rows": PUBLIC_CHATS, "labels": {WEIGHT: 1}},
+        "data": {"cid": compute_cid(data), "rows": BLOCKS, "labels": {WEIGHT: 1}},
         "holdout": {"rows": 500, "codec": "raw"},
         "inputs": {name: {"generator": "data"} for name in (TOKENS, MASK)},
         "metric": "mean",
